@@ -20,9 +20,9 @@ func (w *world) hard() store.HardState { return w.hardOf(event.MetadataManager) 
 func (w *world) hardOf(m event.Machine) store.HardState {
 	w.t.Helper()
 	small := &store.Files{
-		Machine: m,
-		Hard:    w.disk.Files[event.File{Kind: event.FileHardState, Store: m}],
-		Sidecar: w.disk.Files[event.File{Kind: event.FileSidecar, Store: m}],
+		Machine:  m,
+		Hard:     w.disk.Files[event.File{Kind: event.FileHardState, Store: m}],
+		Identity: w.disk.Files[event.File{Kind: event.FileIdentity, Store: m}],
 	}
 	for i := range small.Checkpoints {
 		small.Checkpoints[i] = w.disk.Files[event.File{Kind: event.FileCheckpoint, Store: m, Base: int64(i)}]

@@ -24,7 +24,7 @@ const (
 	FileHardState           // superblock, term and vote, in two one-block slots (WAL7)
 	FileChunk               // one chunk of a journal, in its ring or retained (Base = chunk number)
 	FileCheckpoint          // one of two alternating checkpoint copies (Base = 0 or 1)
-	FileSidecar             // store identity and generation, kept with the segments (WAL8); two slots
+	FileIdentity            // store identity and generation, kept with the segments (WAL8); two slots
 	FileSegment             // record batches starting at offset Base
 	FileIndex               // sparse offset and time index of the segment at Base
 	FileReserve             // space set aside for when the file system fills up (DISK7)
@@ -63,7 +63,7 @@ func (f File) Dir() File {
 		return File{Kind: DirJournal, Store: f.Store}
 	case FileSegment, FileIndex:
 		return File{Kind: DirPartition, Store: f.Store, Topic: f.Topic, Partition: f.Partition}
-	case FileSidecar, DirPartition, DirTombstone:
+	case FileIdentity, DirPartition, DirTombstone:
 		return File{Kind: DirTopics, Store: f.Store}
 	}
 	return File{}
@@ -91,7 +91,7 @@ func (f File) Path() string {
 		return root + "/checkpoint-" + strconv.FormatInt(f.Base, 10)
 	case FileReserve:
 		return root + "/reserve"
-	case FileSidecar:
+	case FileIdentity:
 		return root + "/topics/identity"
 	case FileSegment:
 		return f.segmentPath(root, ".log")

@@ -45,7 +45,7 @@ func TestInaccessible_FailsRecoveryAndLosesNothing(t *testing.T) {
 		}
 	}
 	for _, kind := range []event.FileKind{
-		event.FileSegment, event.FileChunk, event.FileCheckpoint, event.FileHardState, event.FileSidecar,
+		event.FileSegment, event.FileChunk, event.FileCheckpoint, event.FileHardState, event.FileIdentity,
 		event.DirStore, event.DirJournal, event.DirTopics, event.DirPartition,
 	} {
 		if !failed[kind] {

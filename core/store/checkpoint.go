@@ -29,26 +29,16 @@ const (
 // Continuous load therefore cannot keep a checkpoint from finishing.
 type checkpointer struct {
 	*env
-	journal *journal.Journal
-	disk    *diskIO
-	parts   *partitionSet
-	hard    *hardStateWriter
-	writer  interface {
-		lastStaged() uint64
-	}
-	direct interface {
-		closeRuns(out *event.Buf)
-		referencedBytes() int64
-		releaseReferenced(n int64)
-	}
-	segments interface {
-		enqueue(p *Partition)
-	}
-	indexes interface {
-		scheduleSave(p *Partition, f *segmentFile)
-	}
-	retain *retainer
-	eraser *eraser
+	journal  *journal.Journal
+	disk     *diskIO
+	parts    *partitionSet
+	hard     *hardStateWriter
+	writer   *logWriter
+	direct   *directWriter
+	segments *segmentWriter
+	indexes  *indexer
+	retain   *retainer
+	eraser   *eraser
 
 	phase        checkpointPhase
 	nextCopy     int    // file to write next; never the one that recovery relies on
@@ -77,10 +67,10 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 	if !c.mayBegin() {
 		return
 	}
-	used, capacity := c.journal.Occupied()+c.direct.referencedBytes(), c.journal.Capacity()
+	used, capacity := c.journal.Occupied()+c.direct.referenced, c.journal.Capacity()
 	covered := used
 	if c.retain.deferring { // count only full chunks, since the batches in the last one have to be copied
-		covered = int64(c.journal.Retainable(c.writer.lastStaged()).Len())*c.cfg.ChunkSize + c.direct.referencedBytes()
+		covered = int64(c.journal.Retainable(c.writer.lastSeq).Len())*c.cfg.ChunkSize + c.direct.referenced
 	}
 	full := covered*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
 	old := c.now >= c.dueAt()
@@ -128,11 +118,11 @@ func (c *checkpointer) begin(out *event.Buf) {
 		invariant.Violated("S-28: a checkpoint begins while checkpoint %d is in phase %d", c.generation+1, c.phase)
 	}
 	c.direct.closeRuns(out)
-	c.phase, c.restart, c.seq, c.last = checkpointWriting, false, c.writer.lastStaged(), c.writer.lastStaged()
+	c.phase, c.restart, c.seq, c.last = checkpointWriting, false, c.writer.lastSeq, c.writer.lastSeq
 	if durable := c.journal.Durable(); c.seq < durable {
 		c.seq = durable // the frames in between are only seals
 	}
-	c.directBytes = c.direct.referencedBytes()
+	c.directBytes = c.direct.referenced
 	chunks := c.retain.beginCheckpoint(c.generation+1, c.seq, c.dirtySince, out)
 	c.dirtySince = event.Never
 	c.beginCapture(chunks)
@@ -162,9 +152,8 @@ func (c *checkpointer) scheduleWrites(p *Partition) {
 
 // noteFileProgress is called after every operation on f, since any of them may bring it to its target.
 func (c *checkpointer) noteFileProgress(f *segmentFile) {
-	if f.awaited && f.reachedTarget() {
-		f.awaited = false
-		c.pendingFiles--
+	if f.reachedTarget() {
+		c.stopWaitingFor(f)
 	}
 }
 
@@ -274,7 +263,7 @@ func (c *checkpointer) releaseFrames(out *event.Buf) {
 		invariant.Violated("S-5: frames below %d released before their checkpoint is durable", c.seq)
 	}
 	c.releasedSeq = c.seq
-	c.direct.releaseReferenced(c.directBytes)
+	c.direct.referenced -= c.directBytes
 	c.directBytes = 0
 	if c.journal.IsRecycling() {
 		c.eraser.noteRemoval()
@@ -297,12 +286,6 @@ func (c *checkpointer) stopWaitingFor(f *segmentFile) {
 		c.pendingFiles--
 	}
 }
-
-// isFinal reports whether the last checkpoint of a clean stop has begun.
-func (c *checkpointer) isFinal() bool { return c.final }
-
-// firstRetainedSeq returns the first frame that the journal must not overwrite.
-func (c *checkpointer) firstRetainedSeq() uint64 { return c.releasedSeq }
 
 // beginFinal closes the journal and begins the last checkpoint of a clean stop.
 func (c *checkpointer) beginFinal(out *event.Buf) {

@@ -117,5 +117,3 @@ func (c *checkpointer) capturePartition(i int) {
 func (c *checkpointer) isCapturing() bool {
 	return c.capture.active && (c.state == Ready || c.state == Stopping)
 }
-
-func (c *checkpointer) cancelCapture() { c.capture = imageCapture{} }

@@ -184,9 +184,9 @@ func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imageParti
 	}
 	m.derived = p.derived.capture(p.log.End(), p.committedEnd())
 	if f := p.active(); f.Size()%event.BlockSize != 0 {
-		head := scratch[:f.Size()%event.BlockSize]
-		f.copyBytes(head, &p.tail, floorBlock(f.Size()))
-		m.lastBlockCRC = record.Checksum(head)
+		partial := scratch[:f.Size()%event.BlockSize]
+		f.copyBytes(partial, &p.tail, floorBlock(f.Size()))
+		m.lastBlockCRC = record.Checksum(partial)
 	}
 	damage := append(p.derived.captureRepair(), p.damage...)
 	if p.HasPendingTrim() {

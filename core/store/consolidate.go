@@ -330,11 +330,11 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 		verify = false
 	}
 	g := &gather{disk: c.disk, segment: file, dst: data, pos: r.From, verify: verify}
-	g.done = func(failure string, out *event.Buf) {
+	g.done = func(err error, out *event.Buf) {
 		switch {
-		case failure != "":
+		case err != nil:
 			out.Hit("store/move-failed")
-			c.disk.failIfPrevented(failure, out)
+			c.disk.failIfPrevented(err, out)
 			c.targets = c.targets[1:]
 			end(out)
 		case c.state != Ready || t.p.deleted || t.p.file(f.base) != f || f.Resets() != resets || f.Unresolved() ||

@@ -452,7 +452,7 @@ func (w *world) checkpoint() {
 
 // files returns the durable files as an offline tool would read them.
 func (w *world) files() *Files {
-	f := &Files{Machine: event.Shard0, Hard: w.disk.durable[hardFile], Sidecar: w.disk.durable[identityFile]}
+	f := &Files{Machine: event.Shard0, Hard: w.disk.durable[hardFile], Identity: w.disk.durable[identityFile]}
 	for i := range 2 {
 		f.Checkpoints[i] = w.disk.durable[checkpointFile(int64(i))]
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -224,18 +225,18 @@ func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
 		}
 	}
 	if r.from >= p.log.End() {
-		r.finish(cursorDone, out)
+		r.finish(nil, out)
 		return
 	}
 	lr.locate(p, r.from, r.replay, out)
 }
 
-func (r *derivedRebuild) replay(base, pos int64, reason string, out *event.Buf) {
+func (r *derivedRebuild) replay(base, pos int64, err error, out *event.Buf) {
 	if r.from < r.p.log.Start() {
-		reason = cursorInvalidated
+		err = errInvalidated
 	}
-	if reason != cursorDone {
-		r.finish(reason, out)
+	if err != nil {
+		r.finish(err, out)
 		return
 	}
 	c := r.reader.newCursor(r.p, base, pos)
@@ -250,26 +251,26 @@ func (r *derivedRebuild) replay(base, pos int64, reason string, out *event.Buf) 
 		}
 		return true
 	}
-	c.done = func(_ *cursor, reason string, out *event.Buf) { r.finish(reason, out) }
+	c.done = r.finish
 	c.run(out)
 }
 
-func (r *derivedRebuild) finish(reason string, out *event.Buf) {
+func (r *derivedRebuild) finish(err error, out *event.Buf) {
 	d := &r.p.derived
 	if d.rebuild != r {
 		return // superseded by a later truncation or replay
 	}
 	d.rebuild = nil
 	switch {
-	case reason == cursorDone:
+	case err == nil:
 		d.current, d.stale = r.state, false
 		if d.repair != nil {
 			r.reader.ckpt.saveRepair()
 		}
-	case reason == cursorInvalidated && !r.p.deleted:
+	case errors.Is(err, errInvalidated) && !r.p.deleted:
 		r.reader.rebuildDerived(r.p, out)
-	case reason == readPrevented: // The state stays stale until the store is reopened.
-		r.reader.disk.failIfPrevented(reason, out)
+	case errors.Is(err, errPrevented): // The state stays stale until the store is reopened.
+		r.reader.disk.failIfPrevented(err, out)
 	default:
 		d.stale, d.partial = false, true // damage takes the partition offline
 	}

@@ -212,9 +212,3 @@ func (dw *directWriter) completeWrite(w *directWrite, out *event.Buf) {
 	}
 	dw.segments.enqueue(w.p)
 }
-
-// referencedBytes returns the size of the direct writes that no checkpoint covers yet.
-func (dw *directWriter) referencedBytes() int64 { return dw.referenced }
-
-// releaseReferenced records that a durable checkpoint covers n bytes of direct writes.
-func (dw *directWriter) releaseReferenced(n int64) { dw.referenced -= n }

@@ -18,17 +18,9 @@ import (
 type diskIO struct {
 	*env
 	journal *journal.Journal
-	parts   interface {
-		isObsolete(f event.File) bool
-		isSealedSegment(f event.File) bool
-		retainedRanges(f event.File, from, to int64) retained.Ranges
-	}
-	sets  *retained.Sets
-	owner interface {
-		fail(text string, out *event.Buf)
-		abortStop(file event.File)
-		refuse(code event.HaltCode, reason string, out *event.Buf)
-	}
+	parts   *partitionSet
+	sets    *retained.Sets
+	owner   *Store
 
 	lastID  uint64
 	pending []pendingIO // by increasing ID
@@ -190,16 +182,22 @@ func (d *diskIO) list(dir event.File, then func([]event.FileInfo, *event.Buf), o
 // maxReadAttempts is how many times a read is tried before an error or a mismatch is treated as permanent.
 const maxReadAttempts = 3
 
-// readPrevented is the error of a read that could not reach its file. The caller must not record it as damage (DISK13).
+// readError means that the disk did not return the bytes, as opposed to bytes that are invalid.
+type readError string
+
+func (e readError) Error() string { return string(e) }
+
+// errPrevented is the error of a read that could not reach its file. The caller must not record it as damage (DISK13).
 // A caller that can neither do without the bytes nor try again later calls failIfPrevented.
-const readPrevented = "the file is inaccessible"
+const errPrevented = readError("the file is inaccessible")
+
+// readFunc receives the result of a read. If err is set, data is nil.
+type readFunc func(data []byte, err error, out *event.Buf)
 
 // read passes the existing bytes in [from, to) of file to then, in garbage-collected memory. err is set if every
 // attempt failed. If the file is inaccessible, the store is ReadOnly by then.
-func (d *diskIO) read(
-	file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
-) {
-	d.readInto(nil, file, from, to, func(data []byte, err string, out *event.Buf) {
+func (d *diskIO) read(file event.File, from, to int64, then readFunc, out *event.Buf) {
+	d.readInto(nil, file, from, to, func(data []byte, err error, out *event.Buf) {
 		d.failIfPrevented(err, out)
 		then(data, err, out)
 	}, out)
@@ -207,16 +205,13 @@ func (d *diskIO) read(
 
 // readInto is like read but uses dst, which must be large enough for all blocks that overlap [from, to). An
 // inaccessible file does not fail the store of a running shard.
-func (d *diskIO) readInto(
-	dst []byte, file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
-) {
+func (d *diskIO) readInto(dst []byte, file event.File, from, to int64, then readFunc, out *event.Buf) {
 	d.readShared(nil, dst, file, from, to, then, out)
 }
 
 // readShared is like readInto, but shared may supply the bytes that are in retained chunks, unless it is nil.
 func (d *diskIO) readShared(
-	shared *chunkcache.Cache, dst []byte, file event.File, from, to int64,
-	then func(data []byte, err string, out *event.Buf), out *event.Buf,
+	shared *chunkcache.Cache, dst []byte, file event.File, from, to int64, then readFunc, out *event.Buf,
 ) {
 	var ranges retained.Ranges
 	if len(d.sets.List) > 0 {
@@ -231,19 +226,16 @@ func (d *diskIO) readShared(
 	}
 	data := dst[from-floorBlock(from) : to-floorBlock(from)]
 	g := &gather{disk: d, segment: file, dst: data, pos: from, shared: shared}
-	g.done = func(failure string, out *event.Buf) {
-		if failure != "" {
+	g.done = func(err error, out *event.Buf) {
+		if err != nil {
 			data = nil
 		}
-		then(data, failure, out)
+		then(data, err, out)
 	}
 	g.run(ranges, out)
 }
 
-func (d *diskIO) readAttempt(
-	dst []byte, file event.File, from, to int64, try int, then func(data []byte, err string, out *event.Buf),
-	out *event.Buf,
-) {
+func (d *diskIO) readAttempt(dst []byte, file event.File, from, to int64, try int, then readFunc, out *event.Buf) {
 	low := floorBlock(from)
 	id := d.register(func(ev *event.Event, out *event.Buf) {
 		prevented := ev.Status.PreventedRead()
@@ -254,17 +246,17 @@ func (d *diskIO) readAttempt(
 		case ev.Status == event.StatusOK || ev.Status == event.StatusShort:
 			d.reads.noteSuccess(file)
 			data := ev.Data[:min(int64(len(ev.Data)), to-low)]
-			then(data[min(from-low, int64(len(data))):], "", out)
+			then(data[min(from-low, int64(len(data))):], nil, out)
 		case try < maxReadAttempts && d.state != Failed:
 			out.Hit("store/read-retry")
 			d.readAttempt(dst, file, from, to, try+1, then, out)
 		case prevented:
 			d.notePrevented(file, ev.Status, out)
 			if d.state != Failed {
-				then(nil, readPrevented, out)
+				then(nil, errPrevented, out)
 			}
 		default:
-			then(nil, fmt.Sprintf("read %s at %d: %s", file.Path(), from, ev.Status), out)
+			then(nil, readError(fmt.Sprintf("read %s at %d: %s", file.Path(), from, ev.Status)), out)
 		}
 	})
 	if size := ceilBlock(to) - low; dst == nil {
@@ -276,14 +268,11 @@ func (d *diskIO) readAttempt(
 
 // readVerified is like readInto, but also retries if valid rejects the data, since corruption in the read path can be
 // transient. The last attempt is passed to then even if it is invalid.
-func (d *diskIO) readVerified(
-	file event.File, from, to int64, valid func([]byte) bool, then func(data []byte, err string, out *event.Buf),
-	out *event.Buf,
-) {
+func (d *diskIO) readVerified(file event.File, from, to int64, valid func([]byte) bool, then readFunc, out *event.Buf) {
 	try := 1
-	var verify func(data []byte, err string, out *event.Buf)
-	verify = func(data []byte, err string, out *event.Buf) {
-		if err == "" && !valid(data) && try < maxReadAttempts {
+	var verify readFunc
+	verify = func(data []byte, err error, out *event.Buf) {
+		if err == nil && !valid(data) && try < maxReadAttempts {
 			try++
 			out.Hit("store/read-retry")
 			d.readInto(nil, file, from, to, verify, out)

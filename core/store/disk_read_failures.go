@@ -1,6 +1,10 @@
 package store
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"errors"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // readFailures tracks the reads that have failed for a reason that may pass.
 type readFailures struct {
@@ -33,13 +37,13 @@ func (d *diskIO) notePrevented(file event.File, status event.Status, out *event.
 	d.reads.prevented = PreventedReads{Count: d.reads.prevented.Count + 1, File: file}
 	d.reads.status = status
 	if d.state != Ready || d.stopRequested || d.cfg.Machine == event.MetadataManager {
-		d.failIfPrevented(readPrevented, out)
+		d.failIfPrevented(errPrevented, out)
 	}
 }
 
-// failIfPrevented fails the store if a read has ended with readPrevented.
-func (d *diskIO) failIfPrevented(reason string, out *event.Buf) {
-	if reason == readPrevented {
+// failIfPrevented fails the store if a read has ended with errPrevented.
+func (d *diskIO) failIfPrevented(err error, out *event.Buf) {
+	if errors.Is(err, errPrevented) {
 		d.failOperation("read", d.reads.prevented.File, d.reads.status, out)
 	}
 }

@@ -20,7 +20,7 @@
 // # Components
 //
 // Store is the API and runs the components in a fixed order (Store.advance). Each component owns its state and
-// declares its dependencies as fields; wiring.go connects them.
+// has its dependencies as fields; wiring.go connects them.
 //
 //	logWriter        append, flush, trim, truncate   stages journal entries and applies them to the log state
 //	directWriter     direct*, oversized              writes large batches straight to their segments

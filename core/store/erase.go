@@ -32,7 +32,7 @@ func (s *Store) EraseAfter() event.Time { return s.cfg.EraseAfter }
 
 // noteRemoval schedules a round that covers the entries staged so far.
 func (e *eraser) noteRemoval() {
-	e.removedIn = e.ckpt.writer.lastStaged()
+	e.removedIn = e.ckpt.writer.lastSeq
 	e.schedule()
 }
 
@@ -114,12 +114,12 @@ func (e *eraser) eraseAfterEnd(p *Partition, out *event.Buf) {
 	}
 	f.unexamined = false
 	switch {
-	case !f.HasGarbage() || int64(len(f.Head())) != f.Size()%event.BlockSize:
+	case !f.HasGarbage() || int64(len(f.Partial())) != f.Size()%event.BlockSize:
 	case !f.isFullyWritten() || e.segments.writer.capacity() <= 0:
 		e.noteRemoval()
 	default:
 		e.segments.writer.stagePartialBlock(p, f, out)
-		f.SuspectHead()
+		f.SuspectPartial()
 	}
 }
 

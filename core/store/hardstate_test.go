@@ -8,7 +8,7 @@ import (
 
 // An unreadable slot is tolerated like a corrupt one.
 func TestOpen_ToleratesOneUnreadableSlot(t *testing.T) {
-	for _, kind := range []event.FileKind{event.FileHardState, event.FileSidecar} {
+	for _, kind := range []event.FileKind{event.FileHardState, event.FileIdentity} {
 		for slot := range int64(2) {
 			w := newFilledWorld(t, 20, 500)
 			w.drainAndKill()
@@ -25,7 +25,7 @@ func TestOpen_ToleratesOneUnreadableSlot(t *testing.T) {
 // Examine and Open must agree about unreadable blocks (SH-6).
 func TestExamine_BlocksThatCannotBeRead(t *testing.T) {
 	refused := 0
-	for _, kind := range []event.FileKind{event.FileHardState, event.FileSidecar, event.FileCheckpoint} {
+	for _, kind := range []event.FileKind{event.FileHardState, event.FileIdentity, event.FileCheckpoint} {
 		for both := range 2 {
 			for i := range int64(2) {
 				w := newFilledWorld(t, 20, 500)

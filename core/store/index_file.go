@@ -18,22 +18,9 @@ type indexer struct {
 	parts    *partitionSet
 	hard     *hardStateWriter
 	cache    indexCache
-	segments interface {
-		addInFlight(delta int)
-		beginOp(p *Partition, f *segmentFile) (end func(*event.Buf))
-		enqueue(p *Partition)
-	}
-	ckpt interface {
-		isFinal() bool
-	}
-	reader interface {
-		newCursor(p *Partition, base, pos int64) *cursor
-		noteBadRead()
-		isSaturated() bool
-		awaitSlot(resume func(*event.Buf), out *event.Buf)
-		pin(f *segmentFile)
-		unpin(p *Partition, f *segmentFile)
-	}
+	segments *segmentWriter
+	ckpt     *checkpointer
+	reader   *logReader
 }
 
 // The payload of an index file is little-endian. The header holds the partition; the base offset, end offset, size
@@ -90,7 +77,7 @@ func decodeIndex(file []byte, tp event.TP, g *log.Segment) (x log.Index, size in
 }
 
 // require loads the missing part of the index of f and calls then. Concurrent callers share one load.
-func (ix *indexer) require(p *Partition, f *segmentFile, then func(reason string, out *event.Buf), out *event.Buf) {
+func (ix *indexer) require(p *Partition, f *segmentFile, then func(err error, out *event.Buf), out *event.Buf) {
 	f.indexWaiters = append(f.indexWaiters, then)
 	if !f.indexing {
 		ix.load(p, f, out)
@@ -111,7 +98,7 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 	if ix.reader.isSaturated() {
 		ix.reader.awaitSlot(func(out *event.Buf) {
 			if p.deleted || p.file(f.base) != f {
-				ix.finishLoad(p, f, cursorInvalidated, out)
+				ix.finishLoad(p, f, errInvalidated, out)
 				return
 			}
 			ix.load(p, f, out)
@@ -123,20 +110,20 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 	generation := p.log.Generation()
 	ix.reader.pin(f)
 	file := ix.path(p, event.FileIndex, f.base)
-	ix.disk.readInto(nil, file, 0, bound, func(data []byte, reason string, out *event.Buf) {
+	ix.disk.readInto(nil, file, 0, bound, func(data []byte, err error, out *event.Buf) {
 		ix.reader.unpin(p, f)
 		if p.deleted || p.log.Generation() != generation || p.file(f.base) != f {
-			ix.finishLoad(p, f, cursorInvalidated, out)
+			ix.finishLoad(p, f, errInvalidated, out)
 			return
 		}
-		if reason == readPrevented && len(f.indexWaiters) > 0 {
-			ix.finishLoad(p, f, reason, out)
+		if errors.Is(err, errPrevented) && len(f.indexWaiters) > 0 {
+			ix.finishLoad(p, f, err, out)
 			return
 		}
-		ix.disk.failIfPrevented(reason, out) // The file was read in order to rewrite it.
+		ix.disk.failIfPrevented(err, out) // The file was read in order to rewrite it.
 		g := p.segment(f)
 		x, covers, err := decodeIndex(data, p.tp, g)
-		if reason != "" || err != nil {
+		if err != nil { // A failed read has no data, so it ends here too.
 			out.Hit("store/index-bad")
 			f.indexed = false
 			ix.handleIncomplete(p, f, log.Index{}, out)
@@ -151,7 +138,7 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 			x.Sum = 0 // it is not the checksum at Index.From
 		}
 		p.log.CompleteIndex(f.base, x)
-		ix.finishLoad(p, f, cursorDone, out)
+		ix.finishLoad(p, f, nil, out)
 	}, out)
 }
 
@@ -186,34 +173,34 @@ func (ix *indexer) scan(p *Partition, f *segmentFile, x log.Index, try int, out 
 		scan.Batch(b, at)
 		return true
 	}
-	w.done = func(_ *cursor, reason string, out *event.Buf) {
+	w.done = func(err error, out *event.Buf) {
 		if badHint {
 			out.Hit("store/index-misled")
 			ix.scan(p, f, log.Index{}, 1, out)
 			return
 		}
-		if reason == cursorDone && w.headersOnly && scan.Index.Sum != want {
-			reason = mismatchReason(from)
+		if err == nil && w.headersOnly && scan.Index.Sum != want {
+			err = mismatchError(from)
 		}
 		switch {
-		case reason == cursorDone:
+		case err == nil:
 			p.log.CompleteIndex(f.base, scan.Index)
 			f.unindexed = false
-		case reason == cursorInvalidated:
+		case errors.Is(err, errInvalidated):
 			f.indexDue, f.unindexed = false, false
-		case reason == readPrevented:
+		case errors.Is(err, errPrevented):
 			f.indexDue, f.unindexed = false, true
 		case w.headersOnly && try < maxReadAttempts:
-			ix.reader.noteBadRead()
+			ix.reader.badReads++
 			ix.scan(p, f, x, try+1, out)
 			return
 		default:
 			f.indexDue, f.unindexed = false, true
 			if w.headersOnly {
-				ix.markUnverifiable(p, f, x, offset, pos, reason, out)
+				ix.markUnverifiable(p, f, x, offset, pos, err, out)
 			}
 		}
-		ix.finishLoad(p, f, reason, out)
+		ix.finishLoad(p, f, err, out)
 	}
 	w.run(out)
 }
@@ -221,24 +208,24 @@ func (ix *indexer) scan(p *Partition, f *segmentFile, x log.Index, try int, out 
 // markUnverifiable marks the segment as damaged from offset on, because the batches after pos do not lead to the
 // expected running checksum.
 func (ix *indexer) markUnverifiable(
-	p *Partition, f *segmentFile, x log.Index, offset, pos int64, reason string, out *event.Buf,
+	p *Partition, f *segmentFile, x log.Index, offset, pos int64, err error, out *event.Buf,
 ) {
 	out.Hit("store/misplaced")
-	ix.reader.noteBadRead()
+	ix.reader.badReads++
 	p.log.AddIndexPrefix(f.base, x)
 	p.markDamaged(Damage{From: offset, To: p.segment(f).End,
 		Reason: fmt.Sprintf("cannot be read: %s from byte %d on: %s",
-			ix.path(p, event.FileSegment, f.base).Path(), pos, reason)})
+			ix.path(p, event.FileSegment, f.base).Path(), pos, err)})
 }
 
 // finishLoad calls the waiters, and saves the index if that is due.
-func (ix *indexer) finishLoad(p *Partition, f *segmentFile, reason string, out *event.Buf) {
+func (ix *indexer) finishLoad(p *Partition, f *segmentFile, err error, out *event.Buf) {
 	f.indexing = false
 	ix.cache.admit(p, f)
 	waiting := f.indexWaiters
 	f.indexWaiters = nil
 	for _, then := range waiting {
-		then(reason, out)
+		then(err, out)
 	}
 	if !p.deleted && p.file(f.base) == f {
 		p.markBusy(f)

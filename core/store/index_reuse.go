@@ -31,11 +31,11 @@ func (f *segmentFile) hasReusableIndex() bool { return f.staleIndex && f.reusabl
 func (ix *indexer) readReusable(p *Partition, f *segmentFile, then func(log.Index, *event.Buf), out *event.Buf) {
 	bound := int64(format.EnvelopeSize+indexHeaderSize) + (f.Length()/ix.cfg.IndexInterval+1)*indexEntrySize
 	ix.reader.pin(f)
-	ix.disk.read(ix.path(p, event.FileIndex, f.base), 0, bound, func(data []byte, reason string, out *event.Buf) {
+	ix.disk.read(ix.path(p, event.FileIndex, f.base), 0, bound, func(data []byte, _ error, out *event.Buf) {
 		ix.reader.unpin(p, f)
 		anySize := log.Segment{Base: f.base, End: math.MaxInt64, Size: math.MaxInt64, Sum: record.InitialChecksum}
 		x, _, err := decodeIndex(data, p.tp, &anySize)
-		if reason != "" || err != nil {
+		if err != nil {
 			x = log.Index{}
 		}
 		then(entriesBelow(x, f.reusableBelow, f.Written()), out)
@@ -47,7 +47,7 @@ func (ix *indexer) loadReusable(p *Partition, f *segmentFile, out *event.Buf) {
 	generation := p.log.Generation()
 	ix.readReusable(p, f, func(x log.Index, out *event.Buf) {
 		if p.deleted || p.log.Generation() != generation || p.file(f.base) != f || f.Unresolved() {
-			ix.finishLoad(p, f, cursorInvalidated, out)
+			ix.finishLoad(p, f, errInvalidated, out)
 			return
 		}
 		f.reusableBelow = 0

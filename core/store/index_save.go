@@ -62,7 +62,7 @@ const minUnindexedIntervals = 16
 // isOutgrown reports whether f has grown enough since its index was saved to justify saving it again.
 func (ix *indexer) isOutgrown(f *segmentFile) bool {
 	share := minUnindexedIntervals * ix.cfg.IndexInterval
-	if !ix.ckpt.isFinal() {
+	if !ix.ckpt.final {
 		share = max(share, ix.cfg.SegmentBytes/indexSavesPerSegment)
 	}
 	covers := f.indexedBytes
@@ -119,7 +119,7 @@ func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, o
 	default:
 		f.indexDue, f.unindexed = false, true
 	}
-	ix.finishLoad(p, f, cursorDone, out)
+	ix.finishLoad(p, f, nil, out)
 }
 
 // save writes an index file for the written part of f.
@@ -146,10 +146,10 @@ func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 	file := ix.path(p, event.FileIndex, f.base)
 	content := format.Wrap(format.MagicIndex, encodeIndex(p.tp, &part))
 	f.savingIndex = true
-	ix.segments.addInFlight(1)
+	ix.segments.inFlight++
 	saved := func(covers int64, out *event.Buf) {
 		f.savingIndex = false
-		ix.segments.addInFlight(-1)
+		ix.segments.inFlight--
 		if !f.staleIndex { // unless a truncation has invalidated it meanwhile
 			f.indexed, f.indexedBytes = true, covers
 			ix.cache.admit(p, f)

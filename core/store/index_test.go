@@ -52,7 +52,7 @@ func (w *world) checkIndexes() {
 func (w *world) bytesOf(p *Partition, f *segmentFile) []byte {
 	data := make([]byte, f.Size())
 	copy(data[:f.Written()], w.segmentBytes(w.store.path(p, event.FileSegment, f.base), f.Written()))
-	copy(data[floorBlock(f.Written()):], f.Head())
+	copy(data[floorBlock(f.Written()):], f.Partial())
 	p.tail.copyTo(data[f.Written():], f, f.Written())
 	return data
 }
@@ -364,14 +364,14 @@ func TestIndex_RebuildThatMeetsAFailedWriteIsNoDamage(t *testing.T) {
 	p := w.store.Get(testTP(0))
 	f := p.active()
 	f.indexed = false
-	f.LoadHead(nil) // The scan needs the last block from the file.
+	f.LoadPartial(nil) // The scan needs the last block from the file.
 	w.store.segments.beginOp(p, f)
 	w.store.fail("a write has failed", &w.out)
-	result := cursorDone
-	w.store.indexes.require(p, f, func(reason string, _ *event.Buf) { result = reason }, &w.out)
+	var result error
+	w.store.indexes.require(p, f, func(err error, _ *event.Buf) { result = err }, &w.out)
 	w.turn()
 	w.runFor(event.Second)
-	if result == cursorDone || len(p.Damaged()) > 0 {
+	if result == nil || len(p.Damaged()) > 0 {
 		t.Errorf("got the result %q and damage %+v, want a failed load and no damage", result, p.Damaged())
 	}
 }

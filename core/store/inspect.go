@@ -16,7 +16,7 @@ import (
 type Files struct {
 	Machine     event.Machine
 	Hard        []byte
-	Sidecar     []byte
+	Identity    []byte
 	Checkpoints [2][]byte
 	Chunks      []journal.ChunkImage
 	Partitions  int  // number of directories under topics/
@@ -180,7 +180,7 @@ func (f *Files) decodeContents(s *Store) *dirContents {
 	for i := range 2 {
 		h, c := &e.hard[i], &e.identity[i]
 		h.value, h.save, h.err = decodeHard(halfAt(f.Hard, i, slotSize))
-		c.value, c.err = decodeIdentity(halfAt(f.Sidecar, i, slotSize))
+		c.value, c.err = decodeIdentity(halfAt(f.Identity, i, slotSize))
 		c.save = c.value.generation
 		e.images[i] = f.decodeCheckpoint(s, i)
 	}
@@ -188,7 +188,7 @@ func (f *Files) decodeContents(s *Store) *dirContents {
 		switch err := readError(u.Text); u.File.Kind {
 		case event.FileHardState:
 			e.hard[u.Pos/slotSize&1].err = err
-		case event.FileSidecar:
+		case event.FileIdentity:
 			e.identity[u.Pos/slotSize&1].err = err
 		}
 	}
@@ -226,7 +226,7 @@ func (in *Inspection) reportControlFiles(f *Files, s *Store, e *dirContents, v *
 	usable := v.refusal == nil && !v.needsFormat
 	for i := range 2 {
 		report(usable, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
-		report(usable, s.dir(event.FileSidecar), int64(i)*slotSize, e.identity[i].err)
+		report(usable, s.dir(event.FileIdentity), int64(i)*slotSize, e.identity[i].err)
 		file := s.checkpointFile(i)
 		if err := e.images[i].err; !errors.Is(err, format.ErrEmpty) {
 			report(usable && !v.older, file, 0, err)

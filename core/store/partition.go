@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -153,7 +154,7 @@ func (p *Partition) markDamaged(d Damage) {
 	}
 	p.damage = append(p.damage, d)
 	p.noteDamageChange()
-	slices.SortFunc(p.damage, func(a, b Damage) int { return int(max(min(a.From-b.From, 1), -1)) })
+	slices.SortFunc(p.damage, func(a, b Damage) int { return cmp.Compare(a.From, b.From) })
 }
 
 func (p *Partition) noteDamageChange() {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -15,17 +16,9 @@ type logReader struct {
 	*env
 	disk     *diskIO
 	parts    *partitionSet
-	segments interface {
-		advance(out *event.Buf)
-		enqueue(p *Partition)
-	}
-	indexes interface {
-		readReusable(p *Partition, f *segmentFile, then func(log.Index, *event.Buf), out *event.Buf)
-		require(p *Partition, f *segmentFile, then func(reason string, out *event.Buf), out *event.Buf)
-	}
-	ckpt interface {
-		saveRepair()
-	}
+	segments *segmentWriter
+	indexes  *indexer
+	ckpt     *checkpointer
 
 	cache     readCache
 	completed []ReadDone         // for the next TakeReads
@@ -59,8 +52,8 @@ func (lr *logReader) read(r Read, out *event.Buf) (done ReadDone, now bool) {
 		return lr.readTail(p, r, batches, out), true
 	}
 	x := &readOp{request: r, version: p.logVersion()}
-	lr.locate(p, r.From, func(base, pos int64, reason string, out *event.Buf) {
-		x.begin(lr, p, base, pos, reason, out)
+	lr.locate(p, r.From, func(base, pos int64, err error, out *event.Buf) {
+		x.begin(lr, p, base, pos, err, out)
 	}, out)
 	x.async = true
 	return x.result, x.finished
@@ -85,7 +78,7 @@ func (lr *logReader) readTail(p *Partition, r Read, batches []tailBatch, out *ev
 			break
 		}
 	}
-	x.finish(lr, p, cursorDone, out)
+	x.finish(lr, p, nil, out)
 	return x.result
 }
 
@@ -140,12 +133,12 @@ type readOp struct {
 	async           bool // Store.Read has returned, so the result goes to TakeReads
 }
 
-func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason string, out *event.Buf) {
+func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, err error, out *event.Buf) {
 	if x.request.From < p.lowestReadable(&x.request) {
-		reason = cursorInvalidated
+		err = errInvalidated
 	}
-	if reason != cursorDone {
-		x.finish(s, p, reason, out)
+	if err != nil {
+		x.finish(s, p, err, out)
 		return
 	}
 	if mutant.Enabled(mutant.ReadIgnoresIndex) {
@@ -194,14 +187,14 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		}
 		return 0 // a read must extend to the next mark to be verifiable
 	}
-	w.done = func(_ *cursor, reason string, out *event.Buf) {
+	w.done = func(err error, out *event.Buf) {
 		if !w.narrow && len(p.damage) == 0 {
 			s.maxExcess = max(s.maxExcess, w.fileBytes-x.skipped-max(x.request.Bytes, x.bytes))
 		}
-		if w.cached && reason == cursorDone && x.bytes > 0 {
+		if w.cached && err == nil && x.bytes > 0 {
 			s.continueScan(p, reader, x, out)
 		}
-		x.finish(s, p, reason, out)
+		x.finish(s, p, err, out)
 	}
 	w.run(out)
 }
@@ -286,8 +279,8 @@ func appendContiguous(pieces [][]byte, b []byte) [][]byte {
 	return append(pieces, b)
 }
 
-func (x *readOp) finish(s *logReader, p *Partition, reason string, out *event.Buf) {
-	if reason == cursorInvalidated && p.onlyReplacedSince(x.version) {
+func (x *readOp) finish(s *logReader, p *Partition, err error, out *event.Buf) {
+	if errors.Is(err, errInvalidated) && p.onlyReplacedSince(x.version) {
 		out.Hit("store/read-restarted")
 		x.result.Drop(out)
 		if done, now := s.read(x.request, out); now {
@@ -305,15 +298,15 @@ func (x *readOp) finish(s *logReader, p *Partition, reason string, out *event.Bu
 		x.result.Code = event.CodeKafkaStorageError
 	case x.allEmpty: // the next record is committed, but this replica's high watermark has not reached it
 		x.result.Code = event.CodeOffsetNotAvailable
-	case reason == cursorDone || len(x.result.Batches) > 0 && reason != cursorInvalidated:
-	case reason == cursorInvalidated && p.deleted:
+	case err == nil || len(x.result.Batches) > 0 && !errors.Is(err, errInvalidated):
+	case errors.Is(err, errInvalidated) && p.deleted:
 		x.result.Code = event.CodeUnknownTopicOrPartition
 		x.result.Drop(out)
 	case x.request.From < p.log.Start():
 		out.Hit("store/read-trimmed")
 		x.result.Code = event.CodeOffsetOutOfRange
 		x.result.Drop(out)
-	case reason == cursorInvalidated:
+	case errors.Is(err, errInvalidated):
 		x.result.Code = event.CodeNotLeaderOrFollower
 		x.result.Drop(out)
 	default:
@@ -377,11 +370,6 @@ func (lr *logReader) resumeQueued(out *event.Buf) {
 	}
 }
 
-func (lr *logReader) noteBadRead() { lr.badReads++ }
-
-// isBusy reports whether a read of a segment or index file is in flight.
-func (lr *logReader) isBusy() bool { return lr.inFlight > 0 }
-
 // resumeParked resumes reads that wait for a write, whose completion a failed store will ignore.
 func (lr *logReader) resumeParked(out *event.Buf) {
 	for _, p := range lr.parts.live {
@@ -397,31 +385,31 @@ func (lr *logReader) resumeParked(out *event.Buf) {
 
 // locate finds the segment and position from which to scan for offset, loading the index if necessary.
 func (lr *logReader) locate(
-	p *Partition, offset int64, then func(base, pos int64, reason string, out *event.Buf), out *event.Buf,
+	p *Partition, offset int64, then func(base, pos int64, err error, out *event.Buf), out *event.Buf,
 ) {
 	if b := p.tail.containing(offset); b != nil {
-		then(b.file.base, b.pos, cursorDone, out)
+		then(b.file.base, b.pos, nil, out)
 		return
 	}
 	segment, pos := p.log.Locate(offset)
 	g := &p.log.Segments()[segment]
 	f := p.files[segment]
 	if offset <= g.Base || !g.Unmarked(pos, lr.cfg.IndexInterval) {
-		then(g.Base, pos, cursorDone, out)
+		then(g.Base, pos, nil, out)
 		return
 	}
 	generation := p.log.Generation()
-	lr.indexes.require(p, f, func(reason string, out *event.Buf) {
+	lr.indexes.require(p, f, func(err error, out *event.Buf) {
 		if p.deleted || p.log.Generation() != generation {
-			then(0, 0, cursorInvalidated, out)
+			then(0, 0, errInvalidated, out)
 			return
 		}
-		if reason == readPrevented || reason != cursorDone && p.intactEnd() <= offset {
-			then(0, 0, reason, out)
+		if errors.Is(err, errPrevented) || err != nil && p.intactEnd() <= offset {
+			then(0, 0, err, out)
 			return
 		}
 		segment, pos := p.log.Locate(offset)
-		then(p.log.Segments()[segment].Base, pos, cursorDone, out)
+		then(p.log.Segments()[segment].Base, pos, nil, out)
 	}, out)
 }
 

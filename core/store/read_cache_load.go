@@ -62,7 +62,7 @@ func (rc *readCache) startLoad(f *segmentFile, w, requester *cursor, out *event.
 	w.shares = true
 	w.nextReadSize = func(int64) int64 { return 0 }
 	w.visit = l.add
-	w.done = func(_ *cursor, _ string, out *event.Buf) {
+	w.done = func(_ error, out *event.Buf) {
 		f.cached.loads = slices.DeleteFunc(f.cached.loads, func(x *load) bool { return x == l })
 		added := int64(0)
 		if !w.p.deleted && !w.isOutdated() && w.p.file(f.base) == f {

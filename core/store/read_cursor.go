@@ -15,7 +15,7 @@ import (
 // cursor iterates over a partition's batches in order and passes each to visit. Reads, timestamp lookups, scrubbing
 // and rebuilds all use it. A truncation or deletion invalidates it.
 //
-//	[0, readableEnd): from disk, verified      partial last block: from head      the rest: from the tail
+//	[0, readableEnd): from disk, verified      partial last block: from memory      the rest: from the tail
 type cursor struct {
 	reader        *logReader
 	p             *Partition
@@ -36,18 +36,15 @@ type cursor struct {
 	cached        bool          // use and fill the read cache
 	shares        bool          // share reads of retained chunks with the readers of other partitions
 	span          *span         // has the batch being visited, if that is from the read cache
-	head          []byte        // if not nil, it takes the place of segmentFile.head
+	partial       []byte        // if not nil, it takes the place of segmentFile.Partial
 	visit         func(b record.Batch, base, pos int64) (more bool)
 	verifyState
 	nextReadSize func(next int64) int64 // optional; gets the next batch's minimum size, returns 0 to stop
-	done         func(c *cursor, reason string, out *event.Buf)
+	done         func(err error, out *event.Buf)
 }
 
-// Reasons passed to cursor.done. Any other reason describes a read failure.
-const (
-	cursorDone        = ""
-	cursorInvalidated = "the log was truncated, trimmed or deleted"
-)
+// errInvalidated ends a cursor whose position is no longer valid.
+var errInvalidated = errors.New("the log was truncated, trimmed or deleted")
 
 // newCursor returns a cursor at byte pos of segment base, which must be a batch boundary.
 func (lr *logReader) newCursor(p *Partition, base, pos int64) *cursor {
@@ -71,17 +68,17 @@ func (c *cursor) isOutdated() bool {
 func (c *cursor) run(out *event.Buf) {
 	for {
 		if c.p.deleted || c.isOutdated() {
-			c.done(c, cursorInvalidated, out)
+			c.done(errInvalidated, out)
 			return
 		}
 		f := c.p.file(c.base)
 		if f == nil || f.Unresolved() {
-			c.done(c, cursorInvalidated, out)
+			c.done(errInvalidated, out)
 			return
 		}
 		if c.pos >= f.Size() {
 			if !c.nextSegment() {
-				c.done(c, cursorDone, out)
+				c.done(nil, out)
 				return
 			}
 			continue
@@ -91,7 +88,7 @@ func (c *cursor) run(out *event.Buf) {
 		case b != nil && c.deliver(b):
 			continue
 		case b != nil:
-			c.done(c, cursorDone, out)
+			c.done(nil, out)
 		case leavesCache:
 			c.continueRead(record.HeaderSize, out)
 		case !c.awaitLoad(f, out):
@@ -147,17 +144,17 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	s := c.reader
 	end := c.planRead(f)
 	disk := max(min(end, f.readableEnd()), c.pos)
-	var head []byte
-	if low := max(disk, floorBlock(f.Written())); end > disk && len(f.Head()) > 0 {
-		block := f.Head()
-		if len(c.head) == len(block) {
-			block = c.head
+	var partial []byte
+	if low := max(disk, floorBlock(f.Written())); end > disk && len(f.Partial()) > 0 {
+		block := f.Partial()
+		if len(c.partial) == len(block) {
+			block = c.partial
 		}
-		head = slices.Clone(block[low-floorBlock(f.Written()) : min(end-floorBlock(f.Written()), int64(len(block)))])
+		partial = slices.Clone(block[low-floorBlock(f.Written()) : min(end-floorBlock(f.Written()), int64(len(block)))])
 	}
-	if f.patching || disk+int64(len(head)) < end && f.busy {
+	if f.patching || disk+int64(len(partial)) < end && f.busy {
 		if s.state == ReadOnly {
-			c.done(c, readPrevented, out) // The operation that the read would wait for may never end.
+			c.done(errPrevented, out) // The operation that the read would wait for may never end.
 			return
 		}
 		f.parked = append(f.parked, c)
@@ -165,7 +162,7 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	}
 	if disk == c.pos {
 		c.memory = nil
-		c.consume(head, f, out)
+		c.consume(partial, f, out)
 		return
 	}
 	if s.isSaturated() {
@@ -181,37 +178,37 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	}
 	s.pin(f)
 	low := floorBlock(c.pos)
-	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
+	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(partial))) - low))
 	file := s.path(c.p, event.FileSegment, f.base)
-	then := func(data []byte, reason string, out *event.Buf) {
+	then := func(data []byte, err error, out *event.Buf) {
 		defer out.Drop(memory)
 		s.unpin(c.p, f)
 		if c.yields && s.state == Ready {
 			s.segments.advance(out)
 		}
 		if c.p.deleted || c.isOutdated() || c.p.file(f.base) != f {
-			c.done(c, cursorInvalidated, out)
+			c.done(errInvalidated, out)
 			return
 		}
-		if reason == readPrevented {
-			c.done(c, reason, out)
+		if errors.Is(err, errPrevented) {
+			c.done(err, out)
 			return
 		}
-		if reason == "" && int64(len(data)) < disk-c.pos {
-			reason = fmt.Sprintf("short read, %d of %d bytes", len(data), disk-c.pos)
+		if err == nil && int64(len(data)) < disk-c.pos {
+			err = fmt.Errorf("short read, %d of %d bytes", len(data), disk-c.pos)
 		}
-		if reason != "" && !c.narrow && !c.headersOnly { // still serve the batches before an unreadable block
+		if err != nil && !c.narrow && !c.headersOnly { // still serve the batches before an unreadable block
 			out.Hit("store/read-narrowed")
 			c.narrow, c.want = true, record.HeaderSize
 			c.run(out)
 			return
 		}
-		if reason != "" {
-			c.handleBadRead(reason, out)
+		if err != nil {
+			c.handleBadRead(err, out)
 			return
 		}
 		c.memory = memory
-		data = memory.Bytes[c.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], head))]
+		data = memory.Bytes[c.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], partial))]
 		c.consume(data, f, out)
 	}
 	s.disk.readShared(c.sharedReads(), memory.Bytes, file, c.pos, disk, then, out)
@@ -240,9 +237,9 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 			prefetched = c.pos + c.prefetch(data)
 		}
 		if c.pos >= c.verifiedTo {
-			if reason := c.verifyToNextMark(data, f); reason != "" {
+			if err := c.verifyToNextMark(data, f); err != nil {
 				out.Hit("store/misplaced")
-				c.handleBadRead(reason, out)
+				c.handleBadRead(err, out)
 				return
 			}
 		}
@@ -258,13 +255,13 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 			err = fmt.Errorf("found offsets [%d, %d), expected offset %d", b.BaseOffset(), b.NextOffset(), c.offset)
 		}
 		if err != nil {
-			c.handleBadRead(err.Error(), out)
+			c.handleBadRead(err, out)
 			return
 		}
 		c.tries, progress = 0, true
 		b, data = data[:len(b)], data[len(b):] // with spare capacity, for appendContiguous
 		if !c.deliver(b) {
-			c.done(c, cursorDone, out)
+			c.done(nil, out)
 			return
 		}
 	}
@@ -277,7 +274,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 		return
 	}
 	if need <= int64(len(data)) || need > f.Size()-c.pos || need <= c.want && int64(len(data)) < c.want {
-		c.handleBadRead(fmt.Sprintf("incomplete batch: expected %d bytes, found %d", need, len(data)), out)
+		c.handleBadRead(fmt.Errorf("incomplete batch: expected %d bytes, found %d", need, len(data)), out)
 		return
 	}
 	c.want = need
@@ -305,7 +302,7 @@ func (c *cursor) continueRead(next int64, out *event.Buf) {
 	if c.nextReadSize != nil {
 		capacity := c.nextReadSize(next)
 		if capacity == 0 {
-			c.done(c, cursorDone, out)
+			c.done(nil, out)
 			return
 		}
 		c.want = min(c.want, max(capacity, next))
@@ -314,7 +311,7 @@ func (c *cursor) continueRead(next int64, out *event.Buf) {
 }
 
 // handleBadRead retries a failed read. After maxReadAttempts it marks the rest of the segment as damaged.
-func (c *cursor) handleBadRead(reason string, out *event.Buf) {
+func (c *cursor) handleBadRead(err error, out *event.Buf) {
 	c.tries++
 	c.reader.badReads++
 	if c.tries < maxReadAttempts {
@@ -323,7 +320,7 @@ func (c *cursor) handleBadRead(reason string, out *event.Buf) {
 		return
 	}
 	if c.headersOnly || max(c.offset, c.deletedFrom) < c.p.log.Start() { // corrupt trimmed records are not damage
-		c.done(c, reason, out)
+		c.done(err, out)
 		return
 	}
 	if c.hinted {
@@ -340,6 +337,6 @@ func (c *cursor) handleBadRead(reason string, out *event.Buf) {
 		to = max(c.p.segment(n).End, to)
 	}
 	c.p.markDamaged(Damage{From: at, To: to, Reason: fmt.Sprintf("cannot be read: %s at byte %d: %s",
-		c.reader.path(c.p, event.FileSegment, c.base).Path(), c.pos, reason)})
-	c.done(c, reason, out)
+		c.reader.path(c.p, event.FileSegment, c.base).Path(), c.pos, err)})
+	c.done(err, out)
 }

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"errors"
 	"math"
 	"slices"
 
@@ -53,10 +55,7 @@ func (lr *logReader) findTimestamp(tp event.TP, ts, to int64, cookie uint64, out
 		l.finish(event.CodeNotLeaderOrFollower)
 		return
 	}
-	l.to = min(to, p.log.End())
-	if whole := p.intactEnd(); whole < l.to {
-		l.to = whole
-	}
+	l.to = min(to, p.intactEnd())
 	segments := p.log.Segments()
 	for i := range segments {
 		if g := &segments[i]; g.Base < l.to && g.MaxTimestamp >= 0 && (l.max || g.MaxTimestamp >= ts) {
@@ -65,8 +64,7 @@ func (lr *logReader) findTimestamp(tp event.TP, ts, to int64, cookie uint64, out
 	}
 	if l.max {
 		slices.SortStableFunc(l.candidates, func(a, b int64) int {
-			x, y := segments[p.log.Find(a)].MaxTimestamp, segments[p.log.Find(b)].MaxTimestamp
-			return int(max(min(y-x, 1), -1))
+			return cmp.Compare(segments[p.log.Find(b)].MaxTimestamp, segments[p.log.Find(a)].MaxTimestamp)
 		})
 	}
 	l.searchNext(out)
@@ -113,7 +111,7 @@ func (l *timestampLookup) searchSegment(f *segmentFile, want, end int64, out *ev
 		return
 	}
 	generation := l.p.log.Generation()
-	l.reader.indexes.require(l.p, f, func(reason string, out *event.Buf) {
+	l.reader.indexes.require(l.p, f, func(err error, out *event.Buf) {
 		if l.p.deleted || l.p.log.Generation() != generation {
 			l.interrupt(out)
 			return
@@ -165,11 +163,11 @@ func (l *timestampLookup) scan(f *segmentFile, want, end int64, out *event.Buf) 
 		}
 		return !hit && w.pos < end && b.NextOffset() < l.to
 	}
-	w.done = func(w *cursor, reason string, out *event.Buf) {
+	w.done = func(err error, out *event.Buf) {
 		switch {
-		case reason == cursorInvalidated:
+		case errors.Is(err, errInvalidated):
 			l.interrupt(out)
-		case reason != cursorDone:
+		case err != nil:
 			l.finish(event.CodeKafkaStorageError)
 		case hit && !l.max:
 			l.finish(event.CodeNone)

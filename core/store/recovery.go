@@ -139,15 +139,3 @@ func forEach[T any](r *recovery, items []T, limit int, start func(T, *event.Buf)
 
 // proceed is the callback of an operation that only has to complete before the next step.
 func proceed(*event.Buf) {}
-
-// readError is why a file could not be read.
-type readError string
-
-func (e readError) Error() string { return string(e) }
-
-func asError(reason string) error {
-	if reason == "" {
-		return nil
-	}
-	return readError(reason)
-}

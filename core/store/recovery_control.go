@@ -38,7 +38,7 @@ func (r *recovery) readControlFiles(out *event.Buf) {
 			switch f.File.Kind {
 			case event.DirPartition, event.DirTombstone:
 				r.dirs = append(r.dirs, f)
-			case event.FileSidecar:
+			case event.FileIdentity:
 				r.readControlFile(f, out)
 			default:
 				r.foreign = true
@@ -58,7 +58,7 @@ func (r *recovery) readControlFile(f event.FileInfo, out *event.Buf) {
 			h.value, h.save, h.err = decodeHard(data)
 			h.err = cmp.Or(err, h.err)
 		}, out)
-	case event.FileSidecar:
+	case event.FileIdentity:
 		r.readHalves(f, slotSize, format.MagicIdentity, func(i int, data []byte, err error) {
 			c := &e.identity[i]
 			c.value, c.err = decodeIdentity(data)
@@ -99,9 +99,7 @@ func (r *recovery) readHalves(
 			return
 		}
 		r.disk.readVerified(f.File, from, min(from+size, f.Size), format.IntactFunc(magic),
-			func(data []byte, reason string, out *event.Buf) {
-				use(i, data, asError(reason))
-			}, out)
+			func(data []byte, err error, _ *event.Buf) { use(i, data, err) }, out)
 	}
 }
 
@@ -154,7 +152,7 @@ func (r *recovery) loadImage(m *image) {
 			f.revision, f.indexedBytes = g.Revision, g.Size
 			f.Adopt(g.Size)
 		}
-		p.active().ExpectHead(x.lastBlockCRC)
+		p.active().ExpectPartial(x.lastBlockCRC)
 		p.active().indexedBytes = 0
 		p.derived.restore(x.derived, p.log.End())
 		r.parts.live = append(r.parts.live, p)
@@ -182,7 +180,7 @@ func (r *recovery) eraseHardState(out *event.Buf) {
 // createControlFiles creates the empty control files of a new store.
 func (r *recovery) createControlFiles(out *event.Buf) {
 	out.Hit("store/formatted")
-	for _, file := range []event.File{r.dir(event.FileHardState), r.dir(event.FileSidecar)} {
+	for _, file := range []event.File{r.dir(event.FileHardState), r.dir(event.FileIdentity)} {
 		r.disk.create(file, func(out *event.Buf) {
 			r.disk.writePadded(file, 0, make([]byte, slotsSize), false, proceed, out)
 		}, out)

@@ -37,7 +37,7 @@ func (r *recovery) sparesInput(e *event.Effect) bool {
 		return false
 	case kind == event.FileReserve: // It holds no data.
 		return true
-	case kind == event.FileHardState, kind == event.FileSidecar: // The other slot is the copy.
+	case kind == event.FileHardState, kind == event.FileIdentity: // The other slot is the copy.
 		return e.Op == event.OpWriteFile && e.Length == slotSize && e.Durable
 	case kind == event.FileCheckpoint: // The chosen checkpoint and the journal together have all that the other has.
 		return r.validated.image == nil || e.File != r.checkpointFile(r.validated.copy)
@@ -220,7 +220,7 @@ func (r *recovery) zeroUnreadableBlocks(*event.Buf) {
 func (r *recovery) startJournal(out *event.Buf) {
 	super := r.hard.durable.Super
 	r.phase = recoveryStartingJournal
-	r.writer.resumeAt(super.First)
+	r.writer.lastSeq = super.First - 1
 	r.ckpt.endRecovery(super.First)
 	r.disk.reserve.missing = r.contents.chunks > 0 && r.disk.reserve.foundSize < r.cfg.DiskReserve
 	r.journal.Begin(r.now, super, out)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -37,7 +38,7 @@ func overlaps(list []byteRange, s byteRange) bool {
 // neededOnDisk returns how many bytes of f recovery has nowhere but in its file: those that the checkpoint covers and
 // no truncation has discarded, less a last block that the journal has too.
 func (f *segmentFile) neededOnDisk() int64 {
-	if f.HeadSuspect() {
+	if f.PartialSuspect() {
 		return floorBlock(f.Written())
 	}
 	return f.Written()
@@ -128,7 +129,7 @@ func (r *recovery) matchDirectory(p *Partition, out *event.Buf) {
 			p.markDamaged(Damage{From: g.Base, To: max(g.End, g.Base+1), Kept: true, Reason: fmt.Sprintf(
 				"are not in their segment: %s has %d of %d bytes",
 				r.pathOf(p, event.FileSegment, f).Path(), f.Length(), f.Written())})
-			f.LoseHead()
+			f.LosePartial()
 			if len(f.Ranges().Overlapping(floorBlock(f.Written()), f.Written())) > 0 {
 				f.exact = false // A chunk still has the last block, which cutting the file would replace with zeros.
 			}
@@ -176,7 +177,7 @@ func (r *recovery) readLastBlocks(*event.Buf) {
 	forEach(r, r.parts.live, maxRecoveryOps, func(p *Partition, out *event.Buf) {
 		for _, f := range p.files {
 			isFinal := f.sealed && f.Written() == f.Size() && f.Length() == f.Size()
-			if int64(len(f.Head())) != f.Written()%event.BlockSize && !isFinal {
+			if int64(len(f.Partial())) != f.Written()%event.BlockSize && !isFinal {
 				r.readLastBlock(p, f, out)
 			}
 		}
@@ -186,28 +187,29 @@ func (r *recovery) readLastBlocks(*event.Buf) {
 // readLastBlock reads the block in which the checkpointed bytes of f end, and verifies it against the checkpoint.
 func (r *recovery) readLastBlock(p *Partition, f *segmentFile, out *event.Buf) {
 	from, size := floorBlock(f.Written()), int(f.Written()%event.BlockSize)
-	valid := func(block []byte) bool { return len(block) >= size && f.IsExpectedHead(block[:size]) }
+	valid := func(block []byte) bool { return len(block) >= size && f.IsExpectedPartial(block[:size]) }
 	r.disk.readVerified(r.pathOf(p, event.FileSegment, f), from, from+event.BlockSize, valid,
-		func(block []byte, failure string, out *event.Buf) {
+		func(block []byte, err error, out *event.Buf) {
 			f.ExamineGarbage(block[min(size, len(block)):])
 			switch {
 			case valid(block):
-				f.LoadHead(block[:size])
+				f.LoadPartial(block[:size])
 			case f.Unresolved():
 				// The block may lie after the truncation point, where a power loss can leave anything. The scan for
 				// that point reads and verifies the batches before it.
-				f.LoadHead(nil)
+				f.LoadPartial(nil)
 			default:
 				out.Hit("store/head-lost")
-				f.LoseHead()
+				f.LosePartial()
 				f.exact = false // Cutting the file inside that block would journal the zeros as its content.
 				// Mark only the last offset. Earlier blocks are intact, and a read will find the exact range.
 				end := p.segment(f).End
 				if next := p.tail.at(f.base, f.Written()); next != nil && next.file == f {
 					end = next.base
 				}
+				err = cmp.Or(err, errors.New("the last block fails its checksum"))
 				p.markDamaged(Damage{From: end - 1, To: end, Kept: true,
-					Reason: "are in a damaged last block: " + cmp.Or(failure, "the last block fails its checksum")})
+					Reason: "are in a damaged last block: " + err.Error()})
 			}
 		}, out)
 }

@@ -14,7 +14,7 @@ import (
 
 var (
 	hardFile     = event.File{Kind: event.FileHardState, Store: event.Shard0}
-	identityFile = event.File{Kind: event.FileSidecar, Store: event.Shard0}
+	identityFile = event.File{Kind: event.FileIdentity, Store: event.Shard0}
 )
 
 func checkpointFile(i int64) event.File {
@@ -95,7 +95,7 @@ func TestOpen_RefusesInvalidDirectory(t *testing.T) {
 		{"hard state gone", func(w *world) {
 			w.removeFiles(event.FileHardState)
 		}, event.HaltRefused, "hard state is not readable"},
-		{"identity gone", func(w *world) { w.removeFiles(event.FileSidecar) }, event.HaltRefused, "identity"},
+		{"identity gone", func(w *world) { w.removeFiles(event.FileIdentity) }, event.HaltRefused, "identity"},
 		{"journal gone", func(w *world) { w.removeFiles(event.FileChunk) }, event.HaltRefused, "journal is missing"},
 		{"both checkpoints corrupt", func(w *world) {
 			w.modifyFile(checkpointFile(0), bothHalves(corrupt(0, 64)))
@@ -160,7 +160,7 @@ func snapshot(image map[event.File][]byte) (all []byte) {
 func TestOpen_RefusesStaleJournalOrSegments(t *testing.T) {
 	for name, kinds := range map[string][]event.FileKind{
 		"older journal and checkpoints": {event.FileHardState, event.FileCheckpoint, event.FileChunk},
-		"older segments":                {event.FileSidecar, event.FileSegment, event.FileIndex},
+		"older segments":                {event.FileIdentity, event.FileSegment, event.FileIndex},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newUsedWorld(t, 60)

@@ -27,11 +27,11 @@ func (m *Reshard) readCopy(i int, f event.FileInfo, out *event.Buf) {
 	s := m.shards[i]
 	m.waiting++
 	s.disk.readVerified(f.File, 0, f.Size, format.IntactFunc(format.MagicCheckpoint),
-		func(data []byte, reason string, out *event.Buf) {
+		func(data []byte, _ error, out *event.Buf) { // A failed read has no data.
 			m.waiting--
 			img, err := decodeImage(s.settings(), data)
 			switch {
-			case reason != "" || err != nil:
+			case err != nil:
 				out.Hit("store/staged-copy-corrupt")
 			case img.directory == SetDirectory(m.set, i):
 				m.images[i] = img
@@ -80,7 +80,7 @@ func (m *Reshard) writeControlFiles(i int, out *event.Buf) {
 	done := func(*event.Buf) { m.waiting-- }
 	s.disk.overwrite(s.dir(event.FileHardState),
 		fillBothSlots(format.Wrap(format.MagicHardState, encodeHard(&hard, 1))), done, out)
-	s.disk.overwrite(s.dir(event.FileSidecar),
+	s.disk.overwrite(s.dir(event.FileIdentity),
 		fillBothSlots(format.Wrap(format.MagicIdentity, encodeIdentity(identity{directory, 1}))), done, out)
 	s.disk.create(image, func(out *event.Buf) {
 		s.disk.writeMirrored(image, format.Wrap(format.MagicCheckpoint, m.images[i].encode()), done, out)

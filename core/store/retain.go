@@ -135,7 +135,7 @@ func (rt *retainer) noteTrim(p *Partition, start int64) {
 // filled first.
 func (rt *retainer) defers(f *segmentFile) bool {
 	return rt.deferring && !rt.stopRequested && !f.awaited && !f.wantsDirect && !f.HasExtents() &&
-		f.Length() <= ceilBlock(f.Written()) && !f.HeadSuspect() && !f.HasGarbage()
+		f.Length() <= ceilBlock(f.Written()) && !f.PartialSuspect() && !f.HasGarbage()
 }
 
 // mayRetain reports whether the store's state allows new ranges.
@@ -310,7 +310,7 @@ func (rt *retainer) findCandidate(p *Partition, f *segmentFile, x journal.Extent
 	if f.wantsDirect || f.Size()-c.from < rt.cfg.Retain.MinRange {
 		return c, false
 	}
-	for _, b := range p.tail.from(f, c.from) {
+	for _, b := range p.tail.from(f.base, c.from) {
 		if b.file != f {
 			break
 		}

@@ -85,7 +85,7 @@ func (c *consolidator) readIndex(
 	}
 	from, memory := copies*set.IndexSize, c.cfg.Alloc(int(set.IndexSize))
 	file := chunkIndexFile(c.cfg.Machine, set.ID)
-	c.disk.readAttempt(memory.Bytes, file, from, from+set.IndexSize, 1, func(data []byte, err string, out *event.Buf) {
+	c.disk.readAttempt(memory.Bytes, file, from, from+set.IndexSize, 1, func(data []byte, err error, out *event.Buf) {
 		c.disk.failIfPrevented(err, out)
 		index = append(index, make([]byte, set.IndexSize)...)
 		copy(index[from:], data)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -22,8 +23,8 @@ type gather struct {
 	ranges  retained.Ranges
 	queue   []gatherRead
 	waiting int // reads in flight
-	failure string
-	done    func(failure string, out *event.Buf)
+	err     error
+	done    func(err error, out *event.Buf)
 }
 
 // gatherRead is one read of a chunk or of the segment file.
@@ -46,7 +47,7 @@ const (
 func (d *diskIO) newChunkCache() *chunkcache.Cache {
 	load := func(chunk, from, to int64, done func(*event.Buffer, *event.Buf), out *event.Buf) {
 		memory, file := d.cfg.Alloc(int(to-from)), chunkFile(d.cfg.Machine, chunk)
-		d.readAttempt(memory.Bytes, file, from, to, 1, func(data []byte, _ string, out *event.Buf) {
+		d.readAttempt(memory.Bytes, file, from, to, 1, func(data []byte, _ error, out *event.Buf) {
 			if int64(len(data)) < to-from {
 				out.Drop(memory)
 				memory = nil
@@ -69,7 +70,7 @@ func (g *gather) run(ranges retained.Ranges, out *event.Buf) {
 	}
 	g.waiting++
 	g.readRanges(g.ranges, g.pos, g.pos+int64(len(g.dst)), out)
-	g.finishRead("", out)
+	g.finishRead(nil, out)
 }
 
 // readRanges reads the bytes [from, to) from the ranges that overlap them, and the rest from the segment file.
@@ -92,21 +93,21 @@ func (g *gather) queueSegment(from, to int64) {
 // readTable reads the table of r, from the two copies in turn, and then what the table lists.
 func (g *gather) readTable(r retained.Range, try int, out *event.Buf) {
 	file := chunkIndexFile(g.disk.cfg.Machine, r.Set.ID)
-	use := func(data []byte, failure string, out *event.Buf) {
+	use := func(data []byte, err error, out *event.Buf) {
 		switch {
 		case g.followTable(r, data, out):
 		case try+1 < 2*maxReadAttempts:
 			out.Hit("store/chunk-index-retried")
 			g.readTable(r, try+1, out)
-			failure = ""
-		case failure == "":
-			failure = fmt.Sprintf("both copies of %s are corrupt at byte %d", file.Path(), r.Table.At)
+			err = nil
+		case err == nil:
+			err = fmt.Errorf("both copies of %s are corrupt at byte %d", file.Path(), r.Table.At)
 		}
-		g.finishRead(failure, out)
+		g.finishRead(err, out)
 	}
 	g.waiting++
 	if r.Set.Index != nil {
-		use(r.Set.Index[r.Table.At:][:r.Table.Size], "", out)
+		use(r.Set.Index[r.Table.At:][:r.Table.Size], nil, out)
 		return
 	}
 	at := int64(r.Table.At) + int64(try%2)*r.Set.IndexSize
@@ -154,7 +155,7 @@ func (g *gather) Complete(part retained.Piece, data []byte, out *event.Buf) {
 		g.queuePieces([]retained.Piece{part})
 	}
 	g.Fill(part, data)
-	g.finishRead("", out)
+	g.finishRead(nil, out)
 }
 
 // queuePieces queues the reads for pieces, which are in the order of their segment.
@@ -171,26 +172,24 @@ func (g *gather) queuePieces(pieces []retained.Piece) {
 }
 
 // read passes exactly the bytes [from, to) of file to then, or a failure. They are valid during the call.
-func (g *gather) read(
-	file event.File, from, to int64, then func(data []byte, failure string, out *event.Buf), out *event.Buf,
-) {
+func (g *gather) read(file event.File, from, to int64, then readFunc, out *event.Buf) {
 	memory := g.disk.cfg.Alloc(int(ceilBlock(to) - floorBlock(from)))
-	g.disk.readAttempt(memory.Bytes, file, from, to, 1, func(data []byte, failure string, out *event.Buf) {
-		if failure == "" && int64(len(data)) < to-from {
-			failure = fmt.Sprintf("read %s at %d: short read, %d of %d bytes", file.Path(), from, len(data), to-from)
+	g.disk.readAttempt(memory.Bytes, file, from, to, 1, func(data []byte, err error, out *event.Buf) {
+		if err == nil && int64(len(data)) < to-from {
+			err = fmt.Errorf("read %s at %d: short read, %d of %d bytes", file.Path(), from, len(data), to-from)
 		}
-		then(data, failure, out)
+		then(data, err, out)
 		out.Drop(memory)
 	}, out)
 }
 
 // finishRead accounts for a completed read, and starts further ones or ends the gather.
-func (g *gather) finishRead(failure string, out *event.Buf) {
+func (g *gather) finishRead(err error, out *event.Buf) {
 	g.waiting--
-	if g.failure == "" {
-		g.failure = failure
+	if g.err == nil {
+		g.err = err
 	}
-	for g.failure == "" && len(g.queue) > 0 && g.waiting < gatherDepth {
+	for g.err == nil && len(g.queue) > 0 && g.waiting < gatherDepth {
 		g.start(g.queue[0], out)
 		g.queue = g.queue[1:]
 	}
@@ -198,24 +197,24 @@ func (g *gather) finishRead(failure string, out *event.Buf) {
 		return
 	}
 	for _, r := range g.ranges {
-		r.Set.EndRead(g.failure != "" && g.failure != readPrevented)
+		r.Set.EndRead(g.err != nil && !errors.Is(g.err, errPrevented))
 	}
-	g.done(g.failure, out)
+	g.done(g.err, out)
 }
 
 func (g *gather) start(x gatherRead, out *event.Buf) {
 	from, last := x.pieces[0].Offset, x.pieces[len(x.pieces)-1]
 	g.waiting++
-	g.read(x.file, from, last.Offset+last.Len, func(data []byte, failure string, out *event.Buf) {
-		for i := 0; i < len(x.pieces) && failure == ""; i++ {
+	g.read(x.file, from, last.Offset+last.Len, func(data []byte, err error, out *event.Buf) {
+		for i := 0; i < len(x.pieces) && err == nil; i++ {
 			p := x.pieces[i]
 			if g.verify && record.Checksum(data[p.Offset-from:][:p.Len]) != p.CRC {
-				failure = fmt.Sprintf("the batch at byte %d of %s does not match its checksum", p.Offset, x.file.Path())
+				err = fmt.Errorf("the batch at byte %d of %s does not match its checksum", p.Offset, x.file.Path())
 			}
 			p = p.Clip(g.pos, g.pos+int64(len(g.dst)))
 			copy(g.dst[p.Pos-g.pos:], data[p.Offset-from:][:p.Len])
 		}
-		g.finishRead(failure, out)
+		g.finishRead(err, out)
 	}, out)
 }
 

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"errors"
 	"math/bits"
 	"sort"
 
@@ -27,20 +28,11 @@ import (
 // everything; see scrubStartByte.
 type scrubber struct {
 	*env
-	disk   *diskIO
-	parts  *partitionSet
-	writer interface {
-		capacity() int64
-		stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf)
-	}
-	segments interface {
-		beginOp(p *Partition, f *segmentFile) (end func(*event.Buf))
-	}
-	reader interface {
-		isBusy() bool
-		locate(p *Partition, offset int64, then func(base, pos int64, reason string, out *event.Buf), out *event.Buf)
-		newCursor(p *Partition, base, pos int64) *cursor
-	}
+	disk     *diskIO
+	parts    *partitionSet
+	writer   *logWriter
+	segments *segmentWriter
+	reader   *logReader
 
 	dueAt      event.Time    // when the next step is due
 	roundStart event.Time    // start of the current or next round
@@ -116,7 +108,7 @@ func (sc *scrubber) nextDeadline() event.Time {
 	switch {
 	case sc.cfg.ScrubPeriod == 0 || sc.state != Ready || sc.reading || sc.disk.isFull():
 		return event.Never
-	case sc.reader.isBusy():
+	case sc.reader.inFlight > 0:
 		return sc.dueAt + scrubMaxYield
 	}
 	return sc.dueAt
@@ -191,16 +183,16 @@ func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precis
 		w.want = max(w.want, next)
 		return 0 // one read per step
 	}
-	w.done = func(_ *cursor, reason string, out *event.Buf) {
+	w.done = func(err error, out *event.Buf) {
 		sc.reading = false
 		sc.dueAt += event.Time(max(w.pos-pos, scrubMinReadCost)) * event.Second / event.Time(max(sc.cfg.ScrubRate, 1))
 		sc.stats.Bytes += uint64(w.pos - pos)
 		pos = w.pos
 		switch {
-		case reason == cursorInvalidated, reason == readPrevented:
+		case errors.Is(err, errInvalidated), errors.Is(err, errPrevented):
 			sc.cursor = nil
-		case reason == cursorDone && valid && pos < end:
-		case reason == cursorDone && valid && (precise || w.checksum == sum):
+		case err == nil && valid && pos < end:
+		case err == nil && valid && (precise || w.checksum == sum):
 			sc.cursor = nil
 			sc.stats.Segments++
 			if len(sc.verified) < maxScrubResults {
@@ -233,9 +225,9 @@ func (sc *scrubber) recheckSegment(p *Partition, f *segmentFile, out *event.Buf)
 	}
 	out.Hit("store/scrub-skipped-deleted")
 	sc.reading = true
-	sc.reader.locate(p, start, func(base, pos int64, reason string, _ *event.Buf) {
+	sc.reader.locate(p, start, func(base, pos int64, err error, _ *event.Buf) {
 		sc.reading = false
-		if reason == cursorDone && p.file(base) == f && f.isFullyWritten() {
+		if err == nil && p.file(base) == f && f.isFullyWritten() {
 			sc.scrubSegment(p, f, pos, true)
 		}
 	}, out)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -11,32 +12,32 @@ import (
 // if they differ:
 //
 //	file     [ . . . . . . . | . x . ]
-//	head                     [ . . . ] --> journal (WAL4) --> file
+//	memory                   [ . . . ] --> journal (WAL4) --> file
 
 // scrubPartialBlock checks the last block of f, unless the cursor has read it from disk.
 func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
-	size, head, generation := f.Size(), f.Head(), p.log.Generation()
+	size, partial, generation := f.Size(), f.Partial(), p.log.Generation()
 	unchanged := func() bool {
 		return sc.state == Ready && !p.deleted && p.log.Generation() == generation && p.active() == f &&
 			f.Size() == size && f.isFullyWritten()
 	}
-	if !unchanged() || f.readableEnd() == size || int64(len(head)) != size-floorBlock(size) {
+	if !unchanged() || f.readableEnd() == size || int64(len(partial)) != size-floorBlock(size) {
 		return
 	}
 	sc.reading = true
 	end := sc.segments.beginOp(p, f)
-	valid := func(block []byte) bool { return bytes.Equal(block, head) }
+	valid := func(block []byte) bool { return bytes.Equal(block, partial) }
 	file := sc.path(p, event.FileSegment, f.base)
-	sc.disk.readVerified(file, floorBlock(size), size, valid, func(block []byte, reason string, out *event.Buf) {
+	sc.disk.readVerified(file, floorBlock(size), size, valid, func(block []byte, err error, out *event.Buf) {
 		sc.reading = false
 		// If the segment has changed, the append rewrites the block anyway.
 		end(out)
-		if valid(block) || reason == readPrevented || !unchanged() || sc.writer.capacity() <= 0 {
+		if valid(block) || errors.Is(err, errPrevented) || !unchanged() || sc.writer.capacity() <= 0 {
 			return
 		}
 		out.Hit("store/head-rewritten")
 		sc.stats.Found++
 		sc.writer.stagePartialBlock(p, f, out)
-		f.SuspectHead()
+		f.SuspectPartial()
 	}, out)
 }

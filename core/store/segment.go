@@ -26,8 +26,8 @@ type segmentFile struct {
 	prefixSeq uint64
 	// excessBlocks means that the blocks after UsedLength must be removed, as they may hold old records (erase.go).
 	excessBlocks bool
-	// guardSeq is the frame that must be proven before the file is truncated, removed or rewritten from head; 0 for
-	// none.
+	// guardSeq is the frame that must be proven before the file is truncated, removed or rewritten from memory; 0
+	// for none.
 	guardSeq uint64
 	// journaled includes the frames that have had bytes of it since the last removal of any of its records.
 	journaled retained.Frames
@@ -63,7 +63,7 @@ type segmentFile struct {
 	readers      int  // reads in flight
 	cachedIndex  cachedIndex
 	cached       cachedFile
-	indexWaiters []func(reason string, out *event.Buf)
+	indexWaiters []func(err error, out *event.Buf)
 	parked       []*cursor // waiting for the operation in flight
 }
 
@@ -105,7 +105,7 @@ func (f *segmentFile) mayHaveIOOnDiscardedContent() bool {
 // needsCleanup reports whether a truncation, a recovery, the scrubber or the eraser has left work that must precede
 // new bytes.
 func (f *segmentFile) needsCleanup() bool {
-	return f.Unresolved() || f.HeadSuspect() || f.staleIndex || f.excessBlocks
+	return f.Unresolved() || f.PartialSuspect() || f.staleIndex || f.excessBlocks
 }
 
 // needsFinalLength reports whether the file is fully written, and has yet to be truncated to FinalLength.
@@ -130,7 +130,7 @@ func (f *segmentFile) reachedTarget() bool {
 // flight ends.
 func (f *segmentFile) readableEnd() int64 {
 	stoppedGrowing := f.sealed || f.exact && f.Length() == f.FinalLength()
-	if stoppedGrowing && f.Written() == f.Size() && !f.busy && !f.HeadSuspect() {
+	if stoppedGrowing && f.Written() == f.Size() && !f.busy && !f.PartialSuspect() {
 		return f.Size()
 	}
 	return floorBlock(f.Written())
@@ -162,12 +162,12 @@ func (f *segmentFile) bytes(t *tail, from, to int64) []byte {
 	return p
 }
 
-// copyBytes fills dst with the segment's bytes starting at from, taken from its head and then from the tail.
+// copyBytes fills dst with the segment's bytes starting at from, taken from its partial block and then from the tail.
 func (f *segmentFile) copyBytes(dst []byte, t *tail, from int64) {
 	f.CopyBytes(dst, from, func(dst []byte, pos int64) int { return t.copyTo(dst, f, pos) })
 }
 
 // isFullyWritten reports whether the file holds the whole segment and is not being modified.
 func (f *segmentFile) isFullyWritten() bool {
-	return f.Size() > 0 && f.exists && f.Written() == f.Size() && !f.busy && !f.HeadSuspect() && !f.Unresolved()
+	return f.Size() > 0 && f.exists && f.Written() == f.Size() && !f.busy && !f.PartialSuspect() && !f.Unresolved()
 }

@@ -155,15 +155,15 @@ func (rc *rechecker) checkSegment(p *Partition, f *segmentFile, out *event.Buf) 
 		return p.recheckableFile() == f && p.log.Generation() == generation &&
 			f.Written() == written && f.Size() == size
 	}
-	if len(f.Head()) == 0 || !format.AllZero(f.Head()) || f.HeadSuspect() {
+	if len(f.Partial()) == 0 || !format.AllZero(f.Partial()) || f.PartialSuspect() {
 		rc.scan(p, f, nil, unchanged, out)
 		return
 	}
 	rc.reader.pin(f)
 	file, from := rc.path(p, event.FileSegment, f.base), floorBlock(written)
-	rc.disk.readInto(nil, file, from, from+event.BlockSize, func(block []byte, _ string, out *event.Buf) {
+	rc.disk.readInto(nil, file, from, from+event.BlockSize, func(block []byte, _ error, out *event.Buf) {
 		rc.reader.unpin(p, f)
-		if !unchanged() || len(block) < len(f.Head()) {
+		if !unchanged() || len(block) < len(f.Partial()) {
 			rc.reading = false
 			return
 		}
@@ -183,16 +183,16 @@ func (rc *rechecker) scan(p *Partition, f *segmentFile, lastBlock []byte, unchan
 		c.diskEnd = f.Size()
 	}
 	if lastBlock != nil {
-		c.head = lastBlock[:len(f.Head())]
+		c.partial = lastBlock[:len(f.Partial())]
 	}
 	from, valid := c.offset, true
 	c.visit = func(b record.Batch, _, _ int64) bool {
 		valid = b.NextOffset() <= p.log.Start() || record.Verify(b) == nil
 		return valid && !rc.stopRequested
 	}
-	c.done = func(_ *cursor, reason string, out *event.Buf) {
+	c.done = func(err error, out *event.Buf) {
 		rc.reading = false
-		if reason != cursorDone || !valid || rc.state == ReadOnly || rc.stopRequested || !unchanged() {
+		if err != nil || !valid || rc.state == ReadOnly || rc.stopRequested || !unchanged() {
 			return
 		}
 		if g := p.segment(f); c.offset != g.End || c.checksum != g.ChecksumAt(f.Size()) || p.damage[0].From < from {
@@ -200,8 +200,8 @@ func (rc *rechecker) scan(p *Partition, f *segmentFile, lastBlock []byte, unchan
 		}
 		rc.patcher.ckpt.captureBeforeChange(p)
 		if lastBlock != nil {
-			f.LoadHead(c.head)
-			f.ExamineGarbage(lastBlock[len(c.head):])
+			f.LoadPartial(c.partial)
+			f.ExamineGarbage(lastBlock[len(c.partial):])
 		}
 		rc.endDamage(p, f, out)
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,19 +14,9 @@ import (
 type patcher struct {
 	*env
 	disk     *diskIO
-	segments interface {
-		beginOp(p *Partition, f *segmentFile) (end func(*event.Buf))
-		enqueue(p *Partition)
-	}
-	ckpt interface {
-		captureBeforeChange(p *Partition)
-		markDirty()
-	}
-	reader interface {
-		locate(p *Partition, offset int64, then func(base, pos int64, reason string, out *event.Buf), out *event.Buf)
-		newCursor(p *Partition, base, pos int64) *cursor
-		rebuildDerived(p *Partition, out *event.Buf)
-	}
+	segments *segmentWriter
+	ckpt     *checkpointer
+	reader   *logReader
 
 	recheck   rechecker
 	completed []Patched // for the next TakePatched
@@ -132,14 +123,14 @@ func (p *Partition) beginPatch() *patchJob {
 // locateRange chooses the two marks between which to repair.
 func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 	f := x.file
-	if f.busy || f.HeadSuspect() || f.Unresolved() || f.HasExtents() {
+	if f.busy || f.PartialSuspect() || f.Unresolved() || f.HasExtents() {
 		return
 	}
 	x.busy = true
-	pt.reader.locate(p, x.damage.From, func(_, _ int64, reason string, out *event.Buf) {
-		pt.disk.failIfPrevented(reason, out)
-		if reason != cursorDone {
-			x.busy, x.impossible = false, reason != cursorInvalidated
+	pt.reader.locate(p, x.damage.From, func(_, _ int64, err error, out *event.Buf) {
+		pt.disk.failIfPrevented(err, out)
+		if err != nil {
+			x.busy, x.impossible = false, !errors.Is(err, errInvalidated)
 			return
 		}
 		outdated := func() bool {
@@ -202,7 +193,7 @@ func (s *Store) PatchWith(p *Partition, batches []record.Batch, out *event.Buf) 
 // writeRange writes the whole blocks inside the range, unless other I/O on the file is in flight.
 func (pt *patcher) writeRange(p *Partition, x *patchJob, out *event.Buf) {
 	f := x.file
-	if !f.isIdle() || f.HeadSuspect() {
+	if !f.isIdle() || f.PartialSuspect() {
 		return
 	}
 	from, to := ceilBlock(x.from.Pos), floorBlock(min(x.to.Pos, f.Written()))
@@ -238,17 +229,17 @@ func (pt *patcher) verifySegment(p *Partition, x *patchJob, out *event.Buf) {
 		w.diskEnd = x.file.Size()
 	}
 	w.visit = func(record.Batch, int64, int64) bool { return true }
-	w.done = func(w *cursor, reason string, out *event.Buf) {
+	w.done = func(err error, out *event.Buf) {
 		x.busy = false
 		switch {
 		case p.deleted || p.patch != x:
 			return
-		case reason == cursorInvalidated, reason == readPrevented:
+		case errors.Is(err, errInvalidated), errors.Is(err, errPrevented):
 			p.patch = nil
 			return
 		}
 		to := p.segment(x.file).End
-		if reason != cursorDone {
+		if err != nil {
 			to = w.offset
 		}
 		if to <= x.damage.From {

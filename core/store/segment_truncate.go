@@ -17,7 +17,7 @@ import (
 // the next call.
 func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out *event.Buf) {
 	size, from := f.Size(), floorBlock(f.Size())
-	if int64(len(f.Head())) == size-from {
+	if int64(len(f.Partial())) == size-from {
 		if mutant.Enabled(mutant.TruncationUnjournaled) {
 			f.ForgetGarbage()
 			sw.enqueue(p)
@@ -29,11 +29,11 @@ func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out 
 		return
 	}
 	resets, end := f.Resets(), sw.beginOp(p, f)
-	sw.disk.read(sw.path(p, event.FileSegment, f.base), from, size, func(data []byte, _ string, out *event.Buf) {
+	sw.disk.read(sw.path(p, event.FileSegment, f.base), from, size, func(data []byte, _ error, out *event.Buf) {
 		switch {
 		case f.Resets() != resets || f.Size() != size:
 		case int64(len(data)) == size-from:
-			f.LoadHead(data)
+			f.LoadPartial(data)
 		default:
 			f.ForgetGarbage() // A later read will report the damage.
 			f.exact = false
@@ -42,11 +42,11 @@ func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out 
 	}, out)
 }
 
-// stagePartialBlock journals f.Head(), and has the segment writer revisit f once the entry is proven.
+// stagePartialBlock journals f.Partial(), and has the segment writer revisit f once the entry is proven.
 func (lw *logWriter) stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
 	lw.direct.closeRun(p, out)
 	e := journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.Size())}
-	seq, _, _ := lw.stage(p, e, f.Head())
+	seq, _, _ := lw.stage(p, e, f.Partial())
 	f.prefixSeq, f.guardSeq = seq, seq
 	lw.unproven = append(lw.unproven, frameWaiter{seq: seq, p: p})
 }

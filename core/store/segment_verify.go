@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -61,9 +62,9 @@ func (c *cursor) awaitIndex(f *segmentFile, out *event.Buf) bool {
 	if g := c.p.segment(f); c.ignoreMarks || g.Index.Sum == 0 || !g.Unmarked(c.pos, near) {
 		return false
 	}
-	c.reader.indexes.require(c.p, f, func(reason string, out *event.Buf) {
-		if reason != cursorDone && reason != cursorInvalidated && c.p.segment(f).Unmarked(c.pos, near) {
-			c.done(c, reason, out)
+	c.reader.indexes.require(c.p, f, func(err error, out *event.Buf) {
+		if err != nil && !errors.Is(err, errInvalidated) && c.p.segment(f).Unmarked(c.pos, near) {
+			c.done(err, out)
 			return
 		}
 		c.run(out)
@@ -103,9 +104,8 @@ func (c *cursor) bytesToNextMark() int64 {
 	return at - c.pos
 }
 
-// verifyToNextMark checks the headers in data, which starts at pos, against the next mark. It returns the reason for
-// a mismatch, or "".
-func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
+// verifyToNextMark checks the headers in data, which starts at pos, against the next mark.
+func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) error {
 	g := c.p.segment(f)
 	at, want := g.NextMark(c.pos)
 	if c.readEnd > c.pos && c.readEnd <= at {
@@ -116,7 +116,7 @@ func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
 	}
 	c.verifiedTo = at
 	if c.ignoreMarks || want == 0 || c.checksum == 0 {
-		return ""
+		return nil
 	}
 	sum, rest := c.checksum, data[:min(at-c.pos, int64(len(data)))]
 	for len(rest) >= record.HeaderSize {
@@ -128,9 +128,9 @@ func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
 		sum, rest = b.RunningChecksum(sum), rest[n:]
 	}
 	if sum == want && len(rest) == 0 {
-		return ""
+		return nil
 	}
-	return mismatchReason(at)
+	return mismatchError(at)
 }
 
 // prefetch brings the next batches in data into the processor's cache, and returns their size. After a disk read they
@@ -150,6 +150,6 @@ func (c *cursor) prefetch(data []byte) int64 {
 	return int64(len(data))
 }
 
-func mismatchReason(to int64) string {
-	return fmt.Sprintf("running checksum mismatch: the batches up to byte %d are not those that were written there", to)
+func mismatchError(to int64) error {
+	return fmt.Errorf("running checksum mismatch: the batches up to byte %d are not those that were written there", to)
 }

@@ -13,27 +13,15 @@ import (
 // durable in the journal (write-behind), and creates, preallocates, truncates and removes the files.
 type segmentWriter struct {
 	*env
-	journal *journal.Journal
-	disk    *diskIO
-	parts   *partitionSet
-	hard    *hardStateWriter
-	cache   *tailCache
-	writer  interface {
-		capacity() int64
-		stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf)
-	}
-	indexes interface {
-		advance(p *Partition, f *segmentFile, out *event.Buf)
-		removeStale(p *Partition, f *segmentFile, out *event.Buf)
-	}
-	ckpt interface {
-		firstRetainedSeq() uint64
-		mayBegin() bool
-		noteFileProgress(f *segmentFile)
-	}
-	reader interface {
-		resolveTruncation(p *Partition, f *segmentFile, out *event.Buf)
-	}
+	journal   *journal.Journal
+	disk      *diskIO
+	parts     *partitionSet
+	hard      *hardStateWriter
+	cache     *tailCache
+	writer    *logWriter
+	indexes   *indexer
+	ckpt      *checkpointer
+	reader    *logReader
 	readCache *readCache
 	retain    *retainer
 
@@ -127,7 +115,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 	spare := sw.spareFor(p, f)
 	switch {
 	case f.Resets() > 0 && !proven: // the old content may still be needed, or still be in flight
-	case f.HeadSuspect() && !proven: // wait until the journal has the last block
+	case f.PartialSuspect() && !proven: // wait until the journal has the last block
 	case f.staleIndex:
 		if proven {
 			sw.indexes.removeStale(p, f, out)
@@ -137,7 +125,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 	case spare != nil:
 		sw.reuseSpare(p, f, spare, out)
 	case ok && !f.exists:
-		sw.createSegment(p, f, out)
+		sw.create(p, f, sw.beginOp(p, f), out)
 	case f.wantsDirect && !f.dirSynced && f.createSeq < sw.journal.Durable():
 		sw.createDurably(p, f, out)
 	case sw.needsPreallocation(f):
@@ -153,45 +141,39 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 	}
 }
 
-func (sw *segmentWriter) createSegment(p *Partition, f *segmentFile, out *event.Buf) {
-	end := sw.beginOp(p, f)
+// create creates the file of f, as part of an operation that the caller has begun.
+func (sw *segmentWriter) create(p *Partition, f *segmentFile, then func(*event.Buf), out *event.Buf) {
 	p.hasDir = true
 	sw.disk.create(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
 		f.exists = true
 		f.SetLength(0)
-		end(out)
+		then(out)
 	}, out)
 }
 
 // createDurably creates the file and syncs its directory, which direct writes require.
 func (sw *segmentWriter) createDurably(p *Partition, f *segmentFile, out *event.Buf) {
 	end := sw.beginOp(p, f)
+	synced := func(out *event.Buf) {
+		f.dirSynced = true
+		end(out)
+	}
 	sync := func(out *event.Buf) {
 		if mutant.Enabled(mutant.DirUnsynced) {
-			f.dirSynced = true
+			synced(out)
+			return
+		}
+		if sw.parts.isObsolete(sw.path(p, event.FileSegment, f.base)) { // A full disk may have skipped the creation.
 			end(out)
 			return
 		}
-		// the create may have been skipped on a full disk
-		if sw.parts.isObsolete(sw.path(p, event.FileSegment, f.base)) {
-			end(out)
-			return
-		}
-		sw.disk.syncDir(sw.path(p, event.DirPartition, 0), func(out *event.Buf) {
-			f.dirSynced = true
-			end(out)
-		}, out)
+		sw.disk.syncDir(sw.path(p, event.DirPartition, 0), synced, out)
 	}
 	if f.exists {
 		sync(out)
 		return
 	}
-	p.hasDir = true
-	sw.disk.create(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
-		f.exists = true
-		f.SetLength(0)
-		sync(out)
-	}, out)
+	sw.create(p, f, sync, out)
 }
 
 // maxPreallocation limits how many bytes are allocated beyond the submitted writes.
@@ -278,10 +260,10 @@ func (sw *segmentWriter) checkRewrite(p *Partition, f *segmentFile, out *event.B
 	if f.Written()%event.BlockSize == 0 {
 		return
 	}
-	if f.prefixSeq < sw.ckpt.firstRetainedSeq() {
+	if f.prefixSeq < sw.ckpt.releasedSeq {
 		invariant.Violated("S-3: segment %d of %s-%d: rewriting the block at byte %d, but the journal starts at "+
 			"frame %d and its prefix is in frame %d",
-			f.base, p.tp.Topic, p.tp.Partition, floorBlock(f.Written()), sw.ckpt.firstRetainedSeq(), f.prefixSeq)
+			f.base, p.tp.Topic, p.tp.Partition, floorBlock(f.Written()), sw.ckpt.releasedSeq, f.prefixSeq)
 	}
 	out.Hit("store/partial-rewritten")
 }
@@ -343,9 +325,6 @@ func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event
 		}, out)
 	}, out)
 }
-
-// addInFlight counts index file writes against the limit on concurrent operations.
-func (sw *segmentWriter) addInFlight(delta int) { sw.inFlight += delta }
 
 // advanceOverExtents advances f.Written() over direct writes that are complete and whose frames are durable.
 func (sw *segmentWriter) advanceOverExtents(p *Partition, f *segmentFile, out *event.Buf) {

@@ -18,23 +18,7 @@ const (
 
 // String returns the state's name.
 func (s State) String() string {
-	switch s {
-	case Opening:
-		return "opening"
-	case Ready:
-		return "ready"
-	case Refused:
-		return "refused"
-	case Failed:
-		return "failed"
-	case ReadOnly:
-		return "read-only"
-	case Stopping:
-		return "stopping"
-	case Stopped:
-		return "stopped"
-	}
-	return "state?"
+	return [...]string{"opening", "ready", "refused", "failed", "read-only", "stopping", "stopped"}[s]
 }
 
 // fail permanently stops all writes and acknowledgements. A failed flush is never retried, because the kernel may
@@ -49,7 +33,7 @@ func (s *Store) fail(text string, out *event.Buf) {
 		s.disk.cancelRetries()
 		s.disk.check.failedAfter = event.NewIOID(s.cfg.Machine, s.disk.lastID)
 		s.disk.check.schedule(s.now, s.cfg.RecheckAfter)
-		s.ckpt.cancelCapture()
+		s.ckpt.capture = imageCapture{}
 		s.journal.Fail(text)
 		s.reader.resumeParked(out)
 	} else {

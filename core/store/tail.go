@@ -55,24 +55,10 @@ func (t *tail) copyReplayed() {
 
 // at returns the batch that contains byte pos of segment base, or else the next batch, or nil.
 func (t *tail) at(base, pos int64) *tailBatch {
-	l := t.live()
-	n := sort.Search(len(l), func(i int) bool {
-		return l[i].file.base > base || l[i].file.base == base && l[i].end() > pos
-	})
-	if n == len(l) {
-		return nil
+	if l := t.from(base, pos); len(l) > 0 {
+		return &l[0]
 	}
-	return &l[n]
-}
-
-// startingAt returns the batch with the given base offset, or nil.
-func (t *tail) startingAt(offset int64) *tailBatch {
-	l := t.live()
-	n := sort.Search(len(l), func(i int) bool { return l[i].base >= offset })
-	if n == len(l) || l[n].base != offset {
-		return nil
-	}
-	return &l[n]
+	return nil
 }
 
 // containing returns the batch that contains offset, or nil.
@@ -143,17 +129,17 @@ func (t *tail) truncate(offset int64, out *event.Buf) {
 	t.list = t.list[:n]
 }
 
-// from returns the batches that end after byte pos of f, including those of later segments.
-func (t *tail) from(f *segmentFile, pos int64) []tailBatch {
+// from returns the batches that end after byte pos of segment base, including those of later segments.
+func (t *tail) from(base, pos int64) []tailBatch {
 	l := t.live()
 	return l[sort.Search(len(l), func(i int) bool {
-		return l[i].file.base > f.base || l[i].file.base == f.base && l[i].end() > pos
+		return l[i].file.base > base || l[i].file.base == base && l[i].end() > pos
 	}):]
 }
 
 // copyTo fills dst with the bytes of f from pos on.
 func (t *tail) copyTo(dst []byte, f *segmentFile, pos int64) (n int) {
-	l := t.from(f, pos)
+	l := t.from(f.base, pos)
 	for i := 0; i < len(l) && n < len(dst) && l[i].file == f && l[i].pos <= pos+int64(n); i++ {
 		n += copy(dst[n:], l[i].batch[pos+int64(n)-l[i].pos:])
 	}

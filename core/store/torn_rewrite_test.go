@@ -132,11 +132,11 @@ func TestOpen_KeepsThePublishedCheckpointUntilTheNextIsPublished(t *testing.T) {
 // tearNextCheckpoint interrupts two checkpoints in a row, and damages a half of each file in between.
 func tearNextCheckpoint(t testing.TB) {
 	w := newIndexedWorld(t, 3, 900)
-	next := w.interruptCheckpoint(event.FileSidecar)
+	next := w.interruptCheckpoint(event.FileIdentity)
 	w.modifyFile(checkpointFile(1-next.Base), oneHalf(0, corrupt(30, 31)))
 	published := slices.Clone(w.disk.durable[checkpointFile(1-next.Base)])
 	w.start()
-	w.cutPowerAtWrite(event.FileSidecar)
+	w.cutPowerAtWrite(event.FileIdentity)
 	if !bytes.Equal(w.disk.durable[checkpointFile(1-next.Base)], published) {
 		w.fatal("recovery has overwritten the published checkpoint")
 	}
@@ -186,7 +186,7 @@ func tearBelowInterruptedRecovery(t testing.TB) {
 	lastFrame := bytes.LastIndex(intact, []byte("HWJF"))
 	w.modifyFile(chunk, corrupt(lastFrame, lastFrame+64))
 	w.start()
-	w.cutPowerAtWrite(event.FileSidecar)
+	w.cutPowerAtWrite(event.FileIdentity)
 
 	w.modifyFile(chunk, func([]byte) []byte { return slices.Clone(intact) })
 	w.start()

@@ -80,7 +80,7 @@ func (p *Partition) sizeAt(to int64) int64 {
 	if to <= g.Base {
 		return 0
 	}
-	if b := p.tail.startingAt(to); b != nil {
+	if b := p.tail.containing(to); b != nil && b.base == to {
 		return b.pos
 	}
 	i, pos := p.log.Locate(to)

@@ -1,8 +1,10 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -66,31 +68,24 @@ func (r *truncationResolver) release(out *event.Buf) {
 	waiting := r.f.indexWaiters
 	r.f.indexing, r.f.indexWaiters = false, nil
 	for _, then := range waiting {
-		then(cursorInvalidated, out)
+		then(errInvalidated, out)
 	}
 }
 
 func (r *truncationResolver) readNext(want int64, out *event.Buf) {
 	end := min(r.pos+want, r.f.Written())
-	var head []byte
-	if at := floorBlock(r.f.Written()); len(r.f.Head()) > 0 && end > at {
+	var partial []byte
+	if at := floorBlock(r.f.Written()); len(r.f.Partial()) > 0 && end > at {
 		// Prefer the in-memory copy of the last block: a crash may have torn the one on disk.
-		head = r.f.Head()[max(r.pos-at, 0) : end-at]
+		partial = r.f.Partial()[max(r.pos-at, 0) : end-at]
 		end = max(at, r.pos)
 	}
 	if end == r.pos {
-		r.consume(head, "", out)
+		r.consume(partial, nil, out)
 		return
 	}
-	r.reader.pin(r.f)
-	file := r.reader.path(r.p, event.FileSegment, r.f.base)
-	r.reader.disk.read(file, r.pos, end, func(data []byte, reason string, out *event.Buf) {
-		r.reader.unpin(r.p, r.f)
-		if r.isOutdated() || reason == readPrevented {
-			r.release(out)
-			return
-		}
-		r.consume(append(data[:len(data):len(data)], head...), reason, out)
+	r.read(r.pos, end, func(data []byte, err error, out *event.Buf) {
+		r.consume(append(data[:len(data):len(data)], partial...), err, out)
 	}, out)
 }
 
@@ -99,48 +94,13 @@ func (r *truncationResolver) isOutdated() bool {
 	return r.p.deleted || r.p.log.Generation() != r.generation || r.p.file(r.f.base) != r.f
 }
 
-func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf) {
-	progress := false
-	for reason == "" {
-		b, rest, err := record.Parse(data)
-		if errors.Is(err, record.ErrShort) &&
-			(progress || len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.Written()) {
-			want := r.reader.cfg.MaxReadBytes
-			if !progress {
-				want = int64(record.Batch(data).Size())
-			}
-			r.readNext(want, out)
-			return
-		}
-		if err == nil {
-			err = record.Verify(b)
-		}
-		if err != nil {
-			reason = err.Error()
-			break
-		}
-		if b.BaseOffset() != r.next { // the batch's checksum does not cover it
-			reason = fmt.Sprintf("found offset %d, expected %d", b.BaseOffset(), r.next)
-			break
-		}
-		r.hinted = false
-		if r.next == r.to {
-			r.readLastBlock(out)
-			return
-		}
-		if b.NextOffset() > r.to {
-			reason = fmt.Sprintf("offset %d is inside the batch [%d, %d)", r.to, r.next, b.NextOffset())
-			break
-		}
-		r.next = b.NextOffset()
-		r.scan.Batch(b, r.pos)
-		r.max = max(r.max, b.MaxTimestamp())
-		r.pos += int64(len(b))
-		data, progress, r.tries = rest, true, 0
-		if b.NextOffset() == r.to {
-			r.readLastBlock(out)
-			return
-		}
+// consume scans data, and repeats the read if that or the scan has failed.
+func (r *truncationResolver) consume(data []byte, err error, out *event.Buf) {
+	if err == nil {
+		err = r.scanBatches(data, out)
+	}
+	if err == nil {
+		return
 	}
 	r.tries++
 	if r.tries < maxReadAttempts {
@@ -153,44 +113,91 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 		return
 	}
 	out.Hit("store/read-damaged")
-	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason})
+	r.markDamaged(err)
 	r.pos = max(r.pos, min(record.HeaderSize, r.f.Written())) // a segment that covers offsets is never empty (L-6)
 	r.readLastBlock(out)
 }
 
-// readLastBlock loads the partial block at the truncation point, which becomes the file's head.
+// scanBatches verifies the batches in data. Unless one is invalid, it continues with the next read.
+func (r *truncationResolver) scanBatches(data []byte, out *event.Buf) error {
+	for start := r.pos; ; {
+		b, rest, err := record.Parse(data)
+		switch short := errors.Is(err, record.ErrShort); {
+		case short && r.pos > start:
+			r.readNext(r.reader.cfg.MaxReadBytes, out)
+			return nil
+		case short && len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.Written():
+			r.readNext(int64(record.Batch(data).Size()), out)
+			return nil
+		case err == nil:
+			err = record.Verify(b)
+		}
+		if err != nil {
+			return err
+		}
+		if b.BaseOffset() != r.next { // the batch's checksum does not cover it
+			return fmt.Errorf("found offset %d, expected %d", b.BaseOffset(), r.next)
+		}
+		r.hinted = false
+		if r.next != r.to {
+			if b.NextOffset() > r.to {
+				return fmt.Errorf("offset %d is inside the batch [%d, %d)", r.to, r.next, b.NextOffset())
+			}
+			r.scan.Batch(b, r.pos)
+			r.next, r.max, r.pos = b.NextOffset(), max(r.max, b.MaxTimestamp()), r.pos+int64(len(b))
+			data, r.tries = rest, 0
+		}
+		if r.next == r.to {
+			r.readLastBlock(out)
+			return nil
+		}
+	}
+}
+
+// read reads the bytes [from, to) of the segment and calls then, unless the scan has to end.
+func (r *truncationResolver) read(from, to int64, then readFunc, out *event.Buf) {
+	r.reader.pin(r.f)
+	file := r.reader.path(r.p, event.FileSegment, r.f.base)
+	r.reader.disk.read(file, from, to, func(data []byte, err error, out *event.Buf) {
+		r.reader.unpin(r.p, r.f)
+		if r.isOutdated() || errors.Is(err, errPrevented) {
+			r.release(out)
+			return
+		}
+		then(data, err, out)
+	}, out)
+}
+
+// markDamaged records that the truncation point cannot be found.
+func (r *truncationResolver) markDamaged(cause error) {
+	reason := fmt.Sprintf("cannot be truncated: %v", cause)
+	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: reason})
+}
+
+// readLastBlock loads the partial block at the truncation point, which the file keeps in memory.
 func (r *truncationResolver) readLastBlock(out *event.Buf) {
 	from := floorBlock(r.pos)
 	if from == r.pos {
 		r.applySize(nil, out)
 		return
 	}
-	if int64(len(r.f.Head())) >= r.pos-from && from == floorBlock(r.f.Written()) {
-		r.applySize(r.f.Head()[:r.pos-from], out)
+	if int64(len(r.f.Partial())) >= r.pos-from && from == floorBlock(r.f.Written()) {
+		r.applySize(r.f.Partial()[:r.pos-from], out)
 		return
 	}
-	r.reader.pin(r.f)
-	file := r.reader.path(r.p, event.FileSegment, r.f.base)
-	r.reader.disk.read(file, from, r.pos, func(data []byte, reason string, out *event.Buf) {
-		r.reader.unpin(r.p, r.f)
-		if r.isOutdated() || reason == readPrevented {
-			r.release(out)
-			return
+	r.read(from, r.pos, func(data []byte, err error, out *event.Buf) {
+		partial := make([]byte, r.pos-from)
+		if copy(partial, data) < len(partial) {
+			r.markDamaged(cmp.Or(err, io.ErrUnexpectedEOF))
 		}
-		head := make([]byte, r.pos-from)
-		if copy(head, data) < len(head) {
-			r.p.markDamaged(Damage{
-				From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason,
-			})
-		}
-		r.applySize(head, out)
+		r.applySize(partial, out)
 	}, out)
 }
 
 // applySize records the exact size of the segment.
-func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
+func (r *truncationResolver) applySize(partial []byte, out *event.Buf) {
 	f := r.f
-	f.Resolve(r.pos, head)
+	f.Resolve(r.pos, partial)
 	f.reusableBelow = 0
 	r.p.log.Resolve(f.base, r.pos, r.max, r.scan.Index)
 	r.release(out)

@@ -180,7 +180,7 @@ func TestTruncate_ScanFollowsAQueuedIndexLoad(t *testing.T) {
 	p := w.store.Get(tp)
 	p.active().indexed = false
 	w.store.reader.inFlight += w.cfg.MaxReads // Other partitions have all the slots.
-	w.store.indexes.require(p, p.active(), func(string, *event.Buf) {}, &w.out)
+	w.store.indexes.require(p, p.active(), func(error, *event.Buf) {}, &w.out)
 	w.do(op{kind: "truncate", tp: tp, to: w.model()[tp].batches[3].BaseOffset()})
 	w.turn()
 	w.runFor(event.Second)

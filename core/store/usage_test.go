@@ -63,7 +63,7 @@ func TestRecovery_ReleasesChunks(t *testing.T) {
 	if chunk.Value() != nil {
 		t.Error("the chunk that recovery has read is still in memory")
 	}
-	if b := p.tail.startingAt(0); b == nil || !bytes.Equal(b.batch, w.model()[p.tp].batches[0]) {
+	if b := p.tail.containing(0); b == nil || !bytes.Equal(b.batch, w.model()[p.tp].batches[0]) {
 		t.Error("the replayed batch is not in the cache")
 	}
 }
@@ -74,7 +74,7 @@ func TestTail_ReleasesItsList(t *testing.T) {
 		x.push(tailBatch{base: i, next: i + 1})
 	}
 	x.dropBelow(9_999, &event.Buf{})
-	if cap(x.list) > 256 || x.startingAt(9_999) == nil {
+	if cap(x.list) > 256 || x.containing(9_999) == nil {
 		t.Errorf("got %d batches in a list for %d, want the last in a short list", len(x.live()), cap(x.list))
 	}
 }
@@ -172,7 +172,7 @@ func TestRecovery_BoundsOperationsInFlight(t *testing.T) {
 		t.Errorf("%d operations were in flight, want %d", most, maxRecoveryOps)
 	}
 	for _, p := range w.store.Partitions()[1:] {
-		if !p.hasDir || len(p.active().Head()) == 0 {
+		if !p.hasDir || len(p.active().Partial()) == 0 {
 			t.Fatalf("recovery skipped partition %d", p.tp.Partition)
 		}
 	}

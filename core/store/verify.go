@@ -54,10 +54,10 @@ func (v *Verification) advance(lr *logReader, out *event.Buf) {
 	if !v.reading {
 		return
 	}
-	lr.locate(v.p, v.next, func(base, pos int64, reason string, out *event.Buf) {
-		lr.disk.failIfPrevented(reason, out)
+	lr.locate(v.p, v.next, func(base, pos int64, err error, out *event.Buf) {
+		lr.disk.failIfPrevented(err, out)
 		f := v.p.file(base)
-		v.reading = reason == cursorDone && f != nil && !f.Unresolved() && v.p.segment(f).End > v.next
+		v.reading = err == nil && f != nil && !f.Unresolved() && v.p.segment(f).End > v.next
 		if v.reading {
 			v.readSegment(lr, f, pos, out)
 		}
@@ -75,16 +75,16 @@ func (v *Verification) readSegment(lr *logReader, f *segmentFile, pos int64, out
 		v.next = max(v.next, b.NextOffset())
 		return c.pos < c.diskEnd && v.mayContinue(lr)
 	}
-	c.done = func(_ *cursor, reason string, out *event.Buf) {
+	c.done = func(err error, out *event.Buf) {
 		v.reading = false
-		lr.disk.failIfPrevented(reason, out)
-		if reason == cursorDone && c.pos >= c.diskEnd {
+		lr.disk.failIfPrevented(err, out)
+		if err == nil && c.pos >= c.diskEnd {
 			v.next = to
 			v.advance(lr, out)
 		}
 	}
 	if pos >= c.diskEnd {
-		c.done(c, cursorDone, out)
+		c.done(nil, out)
 		return
 	}
 	c.run(out)

@@ -133,7 +133,7 @@ func parseSegment(f event.File, kind event.FileKind, name string) (event.File, b
 
 func parseTopicsEntry(f event.File, name string) (event.File, bool) {
 	if name == "identity" {
-		f.Kind = event.FileSidecar
+		f.Kind = event.FileIdentity
 		return f, true
 	}
 	f.Kind = event.DirPartition

@@ -40,7 +40,7 @@ func ReadDiscardedMetadata(root string) (*store.Files, error) {
 func ReadStoreIDs(root string, m event.Machine) ([]event.UUID, error) {
 	r, f := storeReader{root: root}, &store.Files{Machine: m}
 	f.Hard, _ = r.file(event.File{Kind: event.FileHardState, Store: m})
-	f.Sidecar, _ = r.file(event.File{Kind: event.FileSidecar, Store: m})
+	f.Identity, _ = r.file(event.File{Kind: event.FileIdentity, Store: m})
 	return store.Examine(f).Directories, r.err
 }
 
@@ -104,7 +104,7 @@ func (r *storeReader) read(m event.Machine) *store.Files {
 		return data
 	}
 	f.Hard = small(event.File{Kind: event.FileHardState, Store: m})
-	f.Sidecar = small(event.File{Kind: event.FileSidecar, Store: m})
+	f.Identity = small(event.File{Kind: event.FileIdentity, Store: m})
 	for i := range f.Checkpoints {
 		f.Checkpoints[i] = small(event.File{Kind: event.FileCheckpoint, Store: m, Base: int64(i)})
 	}

@@ -83,7 +83,7 @@ func (n *node) pickBlock(f *fault.Fault, try uint64) (blockRef, bool) {
 	case fault.InHardState:
 		return n.pickSlot(f, event.FileHardState, try)
 	case fault.InSidecar:
-		return n.pickSlot(f, event.FileSidecar, try)
+		return n.pickSlot(f, event.FileIdentity, try)
 	case fault.InCheckpoint:
 		return n.pickCheckpointBlock(f, try)
 	case fault.InIndex:
@@ -228,7 +228,7 @@ func readControlFiles(d *disk.Disk, m event.Machine) *store.Files {
 		}
 		return p
 	}
-	files := &store.Files{Machine: m, Hard: image(event.FileHardState, 0), Sidecar: image(event.FileSidecar, 0)}
+	files := &store.Files{Machine: m, Hard: image(event.FileHardState, 0), Identity: image(event.FileIdentity, 0)}
 	for i := range files.Checkpoints {
 		files.Checkpoints[i] = image(event.FileCheckpoint, int64(i))
 	}

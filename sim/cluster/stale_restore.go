@@ -136,7 +136,7 @@ func (n *node) classifyBackup(p *backup, m event.Machine) (mustReject, mayUse bo
 	case fault.InTopics:
 		return foreign || then.Generation+1 < h.Generation, false
 	case fault.InHardState:
-		settled := slotsEqual(readControlFiles(n.disk, m).Sidecar)
+		settled := slotsEqual(readControlFiles(n.disk, m).Identity)
 		return foreign || settled && then.Generation < h.Generation, then.Generation == h.Generation
 	}
 	return false, true

@@ -154,7 +154,7 @@ func (w *worker) execute(e *event.Effect) bool {
 
 // isControlFile reports whether k is one of the small files that recovery reads first.
 func isControlFile(k event.FileKind) bool {
-	return k == event.FileHardState || k == event.FileSidecar || k == event.FileCheckpoint
+	return k == event.FileHardState || k == event.FileIdentity || k == event.FileCheckpoint
 }
 
 // ioLatency returns how long the disk takes to execute e.

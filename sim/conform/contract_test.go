@@ -16,7 +16,7 @@ var (
 	topic     = event.UUID{0xab}
 	chunk     = event.File{Kind: event.FileChunk, Store: event.Shard0, Base: 7}
 	hard      = event.File{Kind: event.FileHardState, Store: event.MetadataManager}
-	sidecar   = event.File{Kind: event.FileSidecar, Store: event.Shard0}
+	sidecar   = event.File{Kind: event.FileIdentity, Store: event.Shard0}
 	topics    = event.File{Kind: event.DirTopics, Store: event.Shard0}
 	partition = event.File{Kind: event.DirPartition, Store: event.Shard0, Topic: topic, Partition: 2}
 	tombstone = event.File{Kind: event.DirTombstone, Store: event.Shard0, Topic: topic, Partition: 2}

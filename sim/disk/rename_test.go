@@ -36,7 +36,8 @@ func TestRename_AcrossStoresIsAtomic(t *testing.T) {
 			do(func(b *event.Buf, id event.IOID) { b.SyncFs(id) })
 		}
 		do(func(b *event.Buf, id event.IOID) {
-			b.CreateFile(id, event.File{Kind: event.FileSidecar, Store: event.Machine{Role: event.RoleShard, Index: 1}})
+			shard := event.Machine{Role: event.RoleShard, Index: 1}
+			b.CreateFile(id, event.File{Kind: event.FileIdentity, Store: shard})
 		})
 		for p := range int32(dirs) {
 			s := do(func(b *event.Buf, id event.IOID) {

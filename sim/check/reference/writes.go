@@ -57,7 +57,7 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 				m.failf(property.WriteOrder, "writes %s, which is the current checkpoint or covers unsynced data",
 					e.File.Path())
 			}
-		case e.File.Kind == event.FileHardState || e.File.Kind == event.FileSidecar:
+		case e.File.Kind == event.FileHardState || e.File.Kind == event.FileIdentity:
 			m.checkSlotWrite(m.writesOf(ev.To), e)
 		}
 	}
@@ -71,7 +71,7 @@ func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 		}
 	}
 	s.slots = append(s.slots, slotWrite{e.IO, e.File})
-	if e.File.Kind != event.FileSidecar || s.checkpoint == (event.File{}) {
+	if e.File.Kind != event.FileIdentity || s.checkpoint == (event.File{}) {
 		return
 	}
 	d := m.cl.Disk(int(m.node.id))

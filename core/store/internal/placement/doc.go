@@ -3,13 +3,13 @@
 //
 //	0                                     written          durable          size
 //	|-------|~~~~~~~~~~~|-----------|--------|---|########|---|----------------|
-//	  file    retained    file        head         extent       the journal
+//	  file    retained    file       partial       extent       the journal
 //	          range                                             write is in flight
 //
 // The bytes below written are in the file, apart from retained ranges, where it has holes. They are durable there only
-// after the next checkpoint. The head is the partial block that ends at written, which memory has too. The bytes from
-// written on are in memory, in the partition's tail. An extent is whole blocks among them that write-behind skips,
-// because a direct write or a retained range has them.
+// after the next checkpoint. Memory also has the partial block that ends at written. The bytes from written on are in
+// memory, in the partition's tail. An extent is whole blocks among them that write-behind skips, because a direct write
+// or a retained range has them.
 //
 // The transitions, by cause:
 //
@@ -17,8 +17,8 @@
 //	writing      RequestAll, BeginWrite, CompleteWrite, AddExtent, CompleteExtent, AdvanceOverExtents
 //	retaining    Retain, RestoreRange, Overwrite, DropRanges
 //	truncating   Shrink, ShrinkToUnknown, Resolve, Reset, Retire
-//	last block   LoadHead, SuspectHead, ForgetGarbage
-//	recovering   Adopt, ExpectHead, ReplayPrefix, CompleteRecovery
+//	last block   LoadPartial, SuspectPartial, ForgetGarbage
+//	recovering   Adopt, ExpectPartial, ReplayPrefix, CompleteRecovery
 //
 // The transitions check the invariants S-1, S-2, S-4, S-14 and S-26 of the store. Start with map.go.
 package placement

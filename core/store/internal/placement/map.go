@@ -19,11 +19,11 @@ type Map struct {
 	target    int64 // write at least up to here, even if that ends in a partial block
 	length    int64
 
-	head        []byte
-	headCRC     uint32 // from the checkpoint; used only during recovery
-	hasHeadCRC  bool
-	headSuspect bool
-	garbage     bool
+	partial        []byte
+	partialCRC     uint32 // from the checkpoint; used only during recovery
+	hasPartialCRC  bool
+	partialSuspect bool
+	garbage        bool
 
 	extents    []*Extent // in order, those that written has not yet passed
 	ranges     retained.Ranges
@@ -93,12 +93,12 @@ func (m *Map) MarkDurable(end int64) {
 	m.check()
 }
 
-// CopyBytes fills dst with the segment's bytes from pos on, out of the head and the tail. pos must not precede the
-// head.
+// CopyBytes fills dst with the segment's bytes from pos on, out of the partial block and the tail. pos must not
+// precede that block.
 func (m *Map) CopyBytes(dst []byte, pos int64, tail Tail) {
 	n := 0
 	if pos < m.written {
-		n = copy(dst, m.head[pos-floorBlock(m.written):])
+		n = copy(dst, m.partial[pos-floorBlock(m.written):])
 	}
 	if n < len(dst) {
 		n += tail(dst[n:], pos+int64(n))
@@ -115,14 +115,15 @@ func (m *Map) endAt(size int64) {
 
 // check checks S-4 after a transition.
 func (m *Map) check() {
-	if m.written > m.size || m.durable > m.size || len(m.head) > 0 && int64(len(m.head)) != m.written%event.BlockSize {
+	if m.written > m.size || m.durable > m.size ||
+		len(m.partial) > 0 && int64(len(m.partial)) != m.written%event.BlockSize {
 		invariant.Violated("S-4: the positions disagree: %s", m.describe())
 	}
 }
 
 func (m *Map) describe() string {
-	return fmt.Sprintf("the segment has written %d, head %d, durable %d, submitted %d, size %d, unresolved %t",
-		m.written, len(m.head), m.durable, m.submitted, m.size, m.unresolved)
+	return fmt.Sprintf("the segment has written %d, partial %d, durable %d, submitted %d, size %d, unresolved %t",
+		m.written, len(m.partial), m.durable, m.submitted, m.size, m.unresolved)
 }
 
 func floorBlock(n int64) int64 { return format.FloorBlock(n) }

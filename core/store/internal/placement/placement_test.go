@@ -113,8 +113,8 @@ func (w *model) advance() {
 	if written > w.Durable() || !bytes.Equal(w.file[:written], w.log[:written]) {
 		w.t.Fatalf("the file differs from the log: %s", w.describe())
 	}
-	if want := w.log[floorBlock(written):written]; !bytes.Equal(w.Head(), want) {
-		w.t.Fatalf("got a head of %d bytes, want %d", len(w.Head()), len(want))
+	if want := w.log[floorBlock(written):written]; !bytes.Equal(w.Partial(), want) {
+		w.t.Fatalf("got a partial block of %d bytes, want %d", len(w.Partial()), len(want))
 	}
 }
 
@@ -171,8 +171,8 @@ func TestMap_RejectsImpossibleTransitions(t *testing.T) {
 		{"S-4", func(m *Map) { m.MarkDurable(6*block + 1) }},
 		{"S-4", func(m *Map) { m.Shrink(6*block + 1) }},
 		{"S-4", func(m *Map) { m.Resolve(block, nil) }},
-		{"S-4", func(m *Map) { m.LoadHead(make([]byte, 9)) }},
-		{"S-4", (*Map).SuspectHead},
+		{"S-4", func(m *Map) { m.LoadPartial(make([]byte, 9)) }},
+		{"S-4", (*Map).SuspectPartial},
 		{"S-14", func(m *Map) { m.AddExtent(block, 3*block) }},
 		{"S-26", func(m *Map) { m.BeginWrite(5*block + 1) }},
 	} {

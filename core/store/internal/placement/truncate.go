@@ -18,12 +18,13 @@ func (m *Map) Shrink(size int64) {
 	m.cutUnwritten(size)
 	if size < m.written {
 		// At a block boundary no partial block remains, so there is none to rewrite either.
-		if from := floorBlock(size); from < size && from == floorBlock(m.written) && int64(len(m.head)) >= size-from {
-			m.head = m.head[:size-from]
+		from := floorBlock(size)
+		if from < size && from == floorBlock(m.written) && int64(len(m.partial)) >= size-from {
+			m.partial = m.partial[:size-from]
 		} else {
-			m.head, m.headSuspect = nil, false
+			m.partial, m.partialSuspect = nil, false
 		}
-		m.written, m.hasHeadCRC = size, false
+		m.written, m.hasPartialCRC = size, false
 	}
 	m.check()
 }
@@ -43,16 +44,16 @@ func (m *Map) cutUnwritten(size int64) {
 	m.target = min(m.target, size)
 }
 
-// Resolve ends an Unresolved truncation at size. head is the partial block there, which the Map keeps.
-func (m *Map) Resolve(size int64, head []byte) {
+// Resolve ends an Unresolved truncation at size. partial is the partial block there, which the Map keeps.
+func (m *Map) Resolve(size int64, partial []byte) {
 	if !m.unresolved || size > m.written {
 		invariant.Violated("S-4: no truncation can be resolved at byte %d: %s", size, m.describe())
 	}
 	m.unresolved = false
 	m.ranges.Truncate(ceilBlock(size))
 	m.garbage = size%event.BlockSize != 0
-	m.headSuspect = m.headSuspect && floorBlock(size) == floorBlock(m.written) && len(head) > 0
-	m.head = head
+	m.partialSuspect = m.partialSuspect && floorBlock(size) == floorBlock(m.written) && len(partial) > 0
+	m.partial = partial
 	m.endAt(size)
 	m.check()
 }

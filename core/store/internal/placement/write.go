@@ -13,8 +13,8 @@ const MaxWrite = 1 << 20
 // RequestAll makes NextWrite cover all present bytes, including the partial last block.
 func (m *Map) RequestAll() { m.target = max(m.target, m.size) }
 
-// HasWrittenRequested reports whether the file has the bytes of the last RequestAll, and needs no rewrite of its head.
-func (m *Map) HasWrittenRequested() bool { return m.written >= m.target && !m.headSuspect }
+// HasWrittenRequested reports whether the file has the bytes of the last RequestAll, and needs no rewrite.
+func (m *Map) HasWrittenRequested() bool { return m.written >= m.target && !m.partialSuspect }
 
 // NextWrite returns the next range for write-behind, which starts at a block boundary and stops at the next extent. It
 // covers whole blocks once threshold bytes are ready, and the partial last block only after RequestAll.
@@ -30,7 +30,7 @@ func (m *Map) NextWrite(threshold int64) (from, to int64, ok bool) {
 	case m.written < m.target, full-from >= threshold:
 		to = full
 	}
-	if m.headSuspect {
+	if m.partialSuspect {
 		to = max(to, m.written)
 	}
 	if m.HasExtents() {
@@ -41,7 +41,7 @@ func (m *Map) NextWrite(threshold int64) (from, to int64, ok bool) {
 		}
 	}
 	to = min(to, from+MaxWrite)
-	return from, to, to > m.written || m.headSuspect
+	return from, to, to > m.written || m.partialSuspect
 }
 
 // BeginWrite records that write-behind has submitted the bytes below to.
@@ -61,17 +61,17 @@ func (m *Map) BeginWrite(to int64) {
 func (m *Map) CompleteWrite(from, to int64, data []byte) bool {
 	padded := to == m.size // The rest of the last block was zeroed.
 	to = min(to, m.size)
-	if to < m.written || to == m.written && !m.headSuspect {
+	if to < m.written || to == m.written && !m.partialSuspect {
 		return false
 	}
 	if from > m.written {
 		invariant.Violated("S-1: the write of [%d, %d) leaves a gap: %s", from, to, m.describe())
 	}
 	m.ranges.Remove(from, ceilBlock(to))
-	m.headSuspect = false
+	m.partialSuspect = false
 	m.garbage = m.garbage && (!padded || from > floorBlock(to))
 	m.written = to
-	m.head = slices.Clone(data[floorBlock(to)-from : to-from])
+	m.partial = slices.Clone(data[floorBlock(to)-from : to-from])
 	m.check()
 	return true
 }
@@ -111,7 +111,7 @@ func (m *Map) CompleteExtent(x *Extent) {
 }
 
 // AdvanceOverExtents advances Written over adjacent extents that are complete and durable, and returns by how much. If
-// a truncation ended the segment inside an extent, the partial block becomes the head as usual.
+// a truncation ended the segment inside an extent, memory keeps the partial block as usual.
 func (m *Map) AdvanceOverExtents(tail Tail) (advanced int64) {
 	before := m.written
 	for m.HasExtents() {
@@ -121,10 +121,10 @@ func (m *Map) AdvanceOverExtents(tail Tail) (advanced int64) {
 			break
 		}
 		if to > m.written {
-			head := make([]byte, to-floorBlock(to))
-			m.CopyBytes(head, floorBlock(to), tail)
-			m.written, m.head = to, head
-			m.hasHeadCRC, m.headSuspect = false, false
+			partial := make([]byte, to-floorBlock(to))
+			m.CopyBytes(partial, floorBlock(to), tail)
+			m.written, m.partial = to, partial
+			m.hasPartialCRC, m.partialSuspect = false, false
 			if to == x.to && to == m.size { // The segment has no partial block now.
 				m.garbage = false
 			}
