@@ -11,7 +11,7 @@
 // not a voter according to its log, or that lost its hard state. It fetches but never runs for election.
 //
 // The table in rules.go defines how each role handles each input. It drives the state machine and is rendered in
-// docs/internals/protocol/metadata.md.
+// docs/reference/raft-rules.md.
 //
 // The state machine is pure: it takes messages, time and log offsets, and returns a list of outputs. It never sees
 // records. The caller applies the outputs in order before the next input, and reports the completion of disk

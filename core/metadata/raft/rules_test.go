@@ -141,12 +141,12 @@ func countResponses(outputs []Output) (n int) {
 }
 
 const (
-	page      = "../../../docs/internals/protocol/metadata.md"
+	page      = "../../../docs/reference/raft-rules.md"
 	tableHead = "<!-- from core/metadata/raft/rules.go: go test ./core/metadata/raft -run TestRules -update -->\n"
 	tableEnd  = "<!-- end -->\n"
 )
 
-// The table in docs/internals/protocol/metadata.md is generated from rules.
+// The table in docs/reference/raft-rules.md is generated from rules.
 func TestRules_MatchDocs(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -162,7 +162,7 @@ func TestRules_MatchDocs(t *testing.T) {
 
 // Every test, mutant and script cited in the protocol document exists.
 func TestDocs_ReferencesExist(t *testing.T) {
-	text, err := os.ReadFile(page)
+	text, err := os.ReadFile("../../../docs/internals/protocol/metadata.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -88,7 +88,7 @@ func (b bounds) String() string {
 
 // The replication document and the markers around its generated table.
 const (
-	page      = "../../../docs/internals/protocol/replication.md"
+	page      = "../../../docs/reference/replication-rules.md"
 	tableHead = "<!-- from core/replica/model/rules_test.go: go test ./core/replica/model -run TestRules_AreNeeded " +
 		"-update -->\n"
 	tableEnd = "<!-- end -->"
