@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// screen applies the rule for req's type. docs/operating/authorization.md has the rules as a table.
+// screen applies the rule for req's type. docs/operating/authorization.md lists the rules that Kafka lacks.
 func (a access) screen(req event.Request) Decision {
 	switch req := req.(type) {
 	case *event.Fetch: // see Guard.CheckFetch
