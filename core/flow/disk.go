@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // DiskReads gives the reads of one disk what its flushes leave, while there are flushes. It allows as many bytes in
@@ -37,8 +38,12 @@ func (d *DiskReads) OnFlushed(now, took event.Time, bytes int64, besideReads boo
 	d.advance(now)
 	d.flushed += bytes
 	d.flushes++
+	slowed := besideReads && took > d.usual*3/2
+	if mutant.Enabled(mutant.ReadDepthKept) {
+		slowed = false
+	}
 	switch {
-	case besideReads && took > d.usual*3/2:
+	case slowed:
 		d.depth = max(d.depth/2, reservedReads*bytes)
 	case d.depthReached: // The depth grows only while it is used, so it cannot exceed what the readers have in flight.
 		d.depth = max(d.depth, minReadDepth) * 17 / 16
@@ -88,5 +93,5 @@ func (d *DiskReads) advance(now event.Time) {
 		rate = MulDiv(rate, 9, 8)
 	}
 	d.pacer.SetRate(now, rate)
-	*d = DiskReads{pacer: d.pacer, intervalStart: now, usual: d.usual}
+	d.intervalStart, d.read, d.flushed, d.flushes, d.delay = now, 0, 0, 0, 0
 }

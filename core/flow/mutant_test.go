@@ -12,6 +12,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	checks := map[mutant.ID]func() error{
 		mutant.BulkCountsTurns: checkEqualBytes, mutant.FetchesStaySmall: checkLongerRoute,
+		mutant.ReadDepthKept: checkReadDepth,
 	}
 	for _, m := range mutant.DetectedBy(mutant.FlowTests) {
 		mutant.Enable(m)

@@ -209,6 +209,7 @@ const (
 	FullFollowerRefetches      // a follower keeps downloading the records that its full disk cannot take
 	FullLeaderStays            // a leader whose disk is full keeps leading although a follower has room
 	FullSuccessorChosen        // a leader whose disk is full hands over to a follower whose disk is full too
+	ReadDepthKept              // the reads of a disk stay as deep although they slow down its flushes
 	FetchesStaySmall           // a follower keeps its fetches at the least size although that does not end their delay
 	ReducedISRCommitsLate      // while a replica is out of the ISR, the leader's own flush commits nothing
 	ReducedISRAcksLate         // while a replica is out of the ISR, only the next write releases the committed ones

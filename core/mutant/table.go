@@ -241,6 +241,7 @@ func All() []Info {
 		{FullFollowerRefetches, "full-follower-refetches", ReplicationTests, ""},
 		{FullLeaderStays, "full-leader-stays", ReplicationTests, ""},
 		{FullSuccessorChosen, "full-successor-chosen", ReplicationTests, ""},
+		{ReadDepthKept, "read-depth-kept", FlowTests, ""},
 		{FetchesStaySmall, "fetches-stay-small", FlowTests, ""},
 		{ReducedISRCommitsLate, "reduced-isr-commits-late", Simulator, "dense"},
 		{ReducedISRAcksLate, "reduced-isr-acks-late", Simulator, "dense"},
