@@ -154,7 +154,10 @@ func (rt *retainer) hasSpace() bool {
 // beginCheckpoint retains and recycles chunks for the checkpoint of the given generation, which covers the frames below
 // seq and the entries staged since the given time. It returns the last section of the image.
 func (rt *retainer) beginCheckpoint(generation, seq uint64, since event.Time, out *event.Buf) []byte {
-	rt.policy.Measure(since, rt.now, rt.journal.SubmittedBytes()-rt.submittedFrom)
+	diskHasTime := rt.policy.Measure(since, rt.now, rt.journal.SubmittedBytes()-rt.submittedFrom)
+	if diskHasTime {
+		out.Hit("store/chunks-copied-on-idle-disk")
+	}
 	if rt.deferring && rt.mayRetain() && rt.disk.hasReserve() {
 		rt.retainChunks(rt.journal.Retainable(seq), out)
 		rt.recycleChunks(generation-1, out)

@@ -101,6 +101,7 @@ func NewHeader(seed uint64, p Profile) Header {
 		fitRetention(&h, s)
 	} else if p.ServerDefaults && !s.OneIn(4) {
 		h.Store.Retain = drawRetainLimits(s)
+		h.Store.Retain.Backlog = Pick[int64](s, 0, 0, 256, 4096)
 	}
 	h.LazyWatermarks = !KnobLazyWatermarks.Rand(seed).Seq().OneIn(4)
 	h.Store.drawEconomies(KnobEconomies.Rand(seed).Seq())

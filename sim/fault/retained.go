@@ -8,6 +8,7 @@ const Retained = "retained"
 // RetainLimits makes the shards' stores retain journal chunks. See store.RetainConfig for meanings and units.
 type RetainLimits struct {
 	MaxRanges int        `json:"max_ranges"`
+	Backlog   int64      `json:"backlog,omitempty"`
 	MinBatch  int        `json:"min_batch,omitempty"`
 	Slack     int64      `json:"slack"`
 	MaxAge    event.Time `json:"max_age_ns"`

@@ -171,5 +171,6 @@ func retainConfig(l *fault.RetainLimits) store.RetainConfig {
 	// The frames of a simulated run are mostly headers and padding.
 	return store.RetainConfig{
 		MaxRanges: l.MaxRanges, MinBatch: l.MinBatch, Percent: 5, Slack: l.Slack, MaxAge: l.MaxAge, FanIn: 2,
+		Backlog: l.Backlog,
 	}
 }

@@ -45,15 +45,16 @@ func (p *Policy) NoteFlushed(waited event.Time) {
 }
 
 // Measure records that the journal has written frames of that many bytes between two checkpoints. since is the time of
-// the first entry, or event.Never. A period that is too short for a rate is added to the next one.
-func (p *Policy) Measure(since, now event.Time, bytes int64) {
+// the first entry, or event.Never. A period that is too short for a rate is added to the next one. It reports
+// whether a low backlog has reduced the share.
+func (p *Policy) Measure(since, now event.Time, bytes int64) (diskHasTime bool) {
 	if p.bytes == 0 {
 		p.since = min(since, now)
 	}
 	p.bytes += bytes
 	elapsed := max(now-p.since, 1)
 	if p.bytes < p.Threshold/4 && elapsed < p.Age/2 {
-		return
+		return false
 	}
 	p.previous, p.share = p.share, 0
 	// At this density the share would be a quarter or less, which saves less than the deferral costs.
@@ -67,11 +68,14 @@ func (p *Policy) Measure(since, now event.Time, bytes int64) {
 		if weighsBacklog {
 			meanWait := max(p.waited/event.Time(max(p.appends, 1)), 1)
 			backlog := p.bytes / int64(max(elapsed/meanWait, 1)) // the rate times the wait
-			load = min(load, whole*backlog/p.Backlog)
+			busy := whole * backlog / p.Backlog
+			diskHasTime = load > whole/2 && busy < min(load, whole)
+			load = min(load, busy)
 		}
 		p.share = min(max(2*load-whole, 0), whole)
 	}
 	p.bytes, p.largeBytes, p.waited, p.appends = 0, 0, 0, 0
+	return diskHasTime
 }
 
 // ExpectsRetention reports whether the next checkpoint will retain chunks if the load stays as it is.
