@@ -21,6 +21,7 @@ type directEntry struct {
 	middle     []byte    // the blocks as they were read, if they are invalid
 	err        error     // why the descriptor or the blocks are invalid
 	kept       byteRange // the blocks that are the only copy of batches that no later entry has truncated
+	needsFile  bool      // there are such batches; even if the journal has their blocks, it finds them through the file
 }
 
 var (
@@ -100,7 +101,7 @@ func (r *recovery) classifyDirectEntries(out *event.Buf) {
 			truncatedTo[x.TP] = min(cut, x.Base)
 		case a == nil:
 		case a.err == nil:
-			a.kept = a.blocksBelow(cut)
+			a.keepBelow(cut)
 		case x.seq >= r.recovered.Durable && !errors.Is(a.err, errDirectMissing) && !errors.As(a.err, new(readError)):
 			// The write may have been in flight at the crash. That explains neither a read error nor a missing file,
 			// which was durable beforehand (WAL1).
@@ -113,16 +114,15 @@ func (r *recovery) classifyDirectEntries(out *event.Buf) {
 	}
 }
 
-// blocksBelow returns the directly written blocks that hold the batches of a below offset.
-func (a *directEntry) blocksBelow(offset int64) byteRange {
+// keepBelow records that the batches of a below offset are in the log.
+func (a *directEntry) keepBelow(offset int64) {
 	end := a.Pos
 	for i := 0; i < len(a.Headers)/record.HeaderSize && a.Header(i).BaseOffset() < offset; i++ {
 		end += int64(a.Header(i).Size())
 	}
-	if end == a.Pos {
-		return byteRange{}
+	if end > a.Pos {
+		a.kept, a.needsFile = byteRange{a.From(), min(a.To(), ceilBlock(end))}, true
 	}
-	return byteRange{a.From(), min(a.To(), ceilBlock(end))}
 }
 
 // discardTorn marks x as torn, and with it the later entries that assume that its batches are in the log. Other
@@ -152,8 +152,8 @@ func (x *journalEntry) salvage(later []journalEntry, out *event.Buf) {
 		intactTo := x.restorePrefixes(later)
 		if batches, ok := a.batchesBelow(from); ok {
 			out.Hit("store/direct-excused")
-			x.payload, a.kept = batches, a.blocksBelow(from)
-			a.kept.to = min(a.kept.to, intactTo)
+			a.keepBelow(from)
+			x.payload, a.kept.to = batches, min(a.kept.to, intactTo)
 			return
 		}
 	}

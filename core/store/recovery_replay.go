@@ -109,10 +109,12 @@ func (r *recovery) replayChange(p *Partition, x *journalEntry, out *event.Buf) e
 
 // replayAppend appends the batches of one entry, skipping those below the log end offset.
 func (r *recovery) replayAppend(p *Partition, x *journalEntry, out *event.Buf) {
-	if a := x.direct; a != nil && a.kept.from < a.kept.to {
+	if a := x.direct; a != nil && a.needsFile {
 		file := a.File(r.cfg.Machine, x.TP)
-		r.directBlocks[file] = append(r.directBlocks[file], a.kept)
 		r.directEnds[file] = max(r.directEnds[file], x.End)
+		if a.kept.from < a.kept.to {
+			r.directBlocks[file] = append(r.directBlocks[file], a.kept)
+		}
 	}
 	for rest := x.payload; len(rest) > 0; {
 		b, ok := parseBatch(rest)

@@ -62,7 +62,7 @@ type validation struct {
 // a recovery that misread the last frames. Those frames lack the partial blocks that the image ends in, so replaying
 // them over it would rewrite the blocks unprotected (WAL4).
 //
-// If the newest checkpoint is corrupt, C = g-1 is accepted here, and validateJournal checks that the journal still
+// If the newest checkpoint is corrupt, C = g-1 is accepted here, and checkJournal checks that the journal still
 // continues it.
 func validateDir(e *dirContents) validation {
 	if v, done := validateUnformatted(e); done {
