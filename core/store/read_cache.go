@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -19,12 +20,13 @@ import (
 type readCache struct {
 	*env
 
-	chunks          *chunkcache.Cache // takes its memory from the same limit
-	written, loaded lruList[*span]    // each in order of last use
-	unread          int64             // bytes of the loaded spans that no reader has used yet
-	dropped         []*event.Buffer   // of removed spans, for evict to release
-	stats           CacheStats
-	evictionDue     bool // a span was added or removed since the last call of evict
+	chunks *chunkcache.Cache // takes its memory from the same limit
+	// Each list is in order of last use. A span from the disk is unread until a reader uses it, and is evicted after the
+	// others, because its scan would load it again with every read.
+	written, unread, used lruList[*span]
+	dropped               []*event.Buffer // of removed spans, for evict to release
+	stats                 CacheStats
+	evictionDue           bool // a span was added or removed since the last call of evict
 }
 
 // CacheStats describes the read cache.
@@ -50,7 +52,6 @@ type span struct {
 	data   []byte
 	memory *event.Buffer
 	usedAt event.Time
-	unread bool // counted in readCache.unread
 	dense  bool // known to have no empty batch
 }
 
@@ -98,7 +99,8 @@ func (cf *cachedFile) forget() {
 }
 
 func (rc *readCache) isEnabled() bool { return rc.cfg.CacheBytes > 0 && rc.state == Ready }
-func (rc *readCache) size() int64     { return rc.written.bytes + rc.loaded.bytes }
+func (rc *readCache) loaded() int64   { return rc.unread.bytes + rc.used.bytes }
+func (rc *readCache) size() int64     { return rc.written.bytes + rc.loaded() }
 
 // insert retains the first uncached part of data, which is whole batches at byte pos. It returns nil if there is none.
 func (rc *readCache) insert(l *lruList[*span], cf *cachedFile, pos int64, data []byte, memory *event.Buffer) *span {
@@ -132,12 +134,11 @@ func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data [
 
 // keepLoaded caches the batches of l, and returns the size of those that were not cached yet.
 func (rc *readCache) keepLoaded(cf *cachedFile, l *load) int64 {
-	x := rc.insert(&rc.loaded, cf, l.from, l.data, l.memory)
+	x := rc.insert(&rc.unread, cf, l.from, l.data, l.memory)
 	if x == nil {
 		return 0
 	}
-	x.unread, x.dense = true, !l.hasEmpty
-	rc.unread += x.bytes
+	x.dense = !l.hasEmpty
 	return int64(len(x.data))
 }
 
@@ -167,16 +168,11 @@ func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (sta
 // noteServed records that a reader took n bytes of x.
 func (rc *readCache) noteServed(x *span, n int64) {
 	rc.stats.Served += uint64(n)
-	rc.markRead(x)
 	x.usedAt = rc.now
-	x.touch()
-}
-
-func (rc *readCache) markRead(x *span) {
-	if x.unread {
-		x.unread = false
-		rc.unread -= x.bytes
+	if x.list == &rc.unread {
+		rc.used.push(&x.lruEntry, x.bytes)
 	}
+	x.touch()
 }
 
 // releaseBelow removes the loaded spans that directly precede byte pos.
@@ -184,13 +180,12 @@ func (rc *readCache) releaseBelow(cf *cachedFile, pos int64) {
 	if mutant.Enabled(mutant.ScanFillsCache) {
 		return
 	}
-	for i := cf.search(pos) - 1; i >= 0 && cf.spans[i].list == &rc.loaded; i-- {
+	for i := cf.search(pos) - 1; i >= 0 && cf.spans[i].list != &rc.written; i-- {
 		rc.remove(cf.spans[i])
 	}
 }
 
 func (rc *readCache) remove(x *span) {
-	rc.markRead(x)
 	x.unlink()
 	switch cf, i := x.file, x.file.search(x.pos); {
 	case len(cf.spans) == 1:
@@ -208,10 +203,15 @@ func (rc *readCache) nextEviction() event.Time {
 	if rc.evictionDue {
 		return 0
 	}
-	if x := rc.loaded.oldest; x != nil {
-		return min(x.item.usedAt+scanTimeout, rc.chunks.NextEviction())
+	return min(expiry(&rc.unread), expiry(&rc.used), rc.chunks.NextEviction())
+}
+
+// expiry returns when no scan is expected to reach the oldest span of l any more, or event.Never.
+func expiry(l *lruList[*span]) event.Time {
+	if l.oldest == nil {
+		return event.Never
 	}
-	return rc.chunks.NextEviction()
+	return l.oldest.item.usedAt + scanTimeout
 }
 
 // evict enforces the limit. It runs after each completion and turn, so a span stays cached while the readers that
@@ -229,14 +229,15 @@ func (rc *readCache) evict(out *event.Buf) {
 		rc.chunks.Evict(rc.now, out)
 	}
 	limit = max(limit-rc.chunks.Bytes(), 0)
-	for rc.loaded.bytes > maxLoaded*rc.cfg.MaxReadBytes ||
-		rc.loaded.oldest != nil && rc.now >= rc.loaded.oldest.item.usedAt+scanTimeout {
-		rc.remove(rc.loaded.oldest.item)
+	for _, l := range [...]*lruList[*span]{&rc.used, &rc.unread} {
+		for rc.now >= expiry(l) || l.oldest != nil && rc.loaded() > maxLoaded*rc.cfg.MaxReadBytes {
+			rc.remove(l.oldest.item)
+		}
 	}
 	for rc.size() > limit {
 		out.Hit("store/cache-evicted")
-		if rc.loaded.bytes > limit/loadedShare {
-			rc.remove(rc.loaded.oldest.item)
+		if rc.loaded() > limit/loadedShare {
+			rc.remove(cmp.Or(rc.used.oldest, rc.unread.oldest).item)
 		} else {
 			rc.remove(rc.written.oldest.item)
 		}

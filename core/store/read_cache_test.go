@@ -105,9 +105,9 @@ func TestReadCache_ScanKeepsMostWrites(t *testing.T) {
 	}
 	w.readCached(0, 1)
 	w.readCached(0, batches)
-	if rc := &w.store.reader.cache; rc.written.bytes < cacheBytes*7/10 || rc.loaded.bytes < cacheBytes/5 {
+	if rc := &w.store.reader.cache; rc.written.bytes < cacheBytes*7/10 || rc.loaded() < cacheBytes/5 {
 		t.Errorf("the cache has %d written and %d loaded bytes, want about 3/4 and 1/4 of %d", rc.written.bytes,
-			rc.loaded.bytes, cacheBytes)
+			rc.loaded(), cacheBytes)
 	}
 }
 

@@ -103,7 +103,8 @@ func (lr *logReader) moveScan(p *Partition, s *scan, base, pos int64) {
 func (lr *logReader) readAhead(p *Partition, base, pos, bytes int64, out *event.Buf) {
 	rc, size := &lr.cache, min(bytes, lr.cfg.MaxReadBytes)
 	// A scan takes only a quarter of the remaining room, so many scans each get a short window.
-	room := min(maxUnread*lr.cfg.MaxReadBytes, lr.cfg.CacheBytes/loadedShare) - rc.unread - int64(lr.inFlight)*size
+	room := min(maxUnread*lr.cfg.MaxReadBytes, lr.cfg.CacheBytes/loadedShare) - rc.unread.bytes
+	room -= int64(lr.inFlight) * size
 	window := min(bytes, maxReadAhead*lr.cfg.MaxReadBytes, room/4)
 	for i := p.log.Find(base); window > 0 && i < len(p.files); i, pos = i+1, 0 {
 		f := p.files[i]

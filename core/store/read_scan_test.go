@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // checkScansKeepLittle returns an error if the cache grows with the history that a lone reader replays, even twice.
@@ -65,6 +66,37 @@ func TestScan_KeepsLittleForAReaderThatStaysBehind(t *testing.T) {
 	}
 }
 
+func TestScan_SpansForASlowerReaderDisplaceNoReadAhead(t *testing.T) {
+	w := newColdWorld(t, 3000, 64<<20)
+	w.consume()
+	w.store.cfg.MaxReadBytes = 8 << 10
+	all, l := w.model()[testTP(0)].batches, w.store.Get(testTP(0)).Log()
+	second := slices.IndexFunc(all, func(b record.Batch) bool { return b.BaseOffset() >= l.Segments()[0].End })
+	settle := func() {
+		for w.turn(); w.store.reader.inFlight > 0; {
+			w.step()
+		}
+	}
+	r, loaded := Read{TP: testTP(0), To: l.End(), Bytes: 5 * int64(len(all[0])), Cached: true}, int64(0)
+	const warmUp, rounds = 10, 20
+	for round := range warmUp + rounds {
+		before := w.store.CacheStats().Loaded
+		r.From = all[second+10+5*round].BaseOffset()
+		d := w.readNow(r)
+		d.Drop(&w.out)
+		settle()
+		if round >= warmUp {
+			loaded += int64(w.store.CacheStats().Loaded - before)
+		}
+		w.readCached(0, 2)
+		w.readCached(20, second-20)
+		settle()
+	}
+	if got := rounds * r.Bytes; loaded > got*12/10 {
+		t.Errorf("the reader of the second segment has loaded %d bytes to get %d", loaded, got)
+	}
+}
+
 // No event but the tick that the store requests may be needed to release what a reader has left.
 func TestScan_ExpiresWithItsSpans(t *testing.T) {
 	w := newColdWorld(t, 400, 64<<20)
@@ -74,8 +106,8 @@ func TestScan_ExpiresWithItsSpans(t *testing.T) {
 		t.Fatal("nothing was kept for the slower reader")
 	}
 	w.runFor(scanTimeout + event.Second)
-	if rc := &w.store.reader.cache; rc.size() > 0 || rc.unread != 0 {
-		t.Errorf("the cache has %d bytes, %d of them unread, after its readers have stopped", rc.size(), rc.unread)
+	if size := w.store.CacheStats().Bytes; size > 0 {
+		t.Errorf("the cache has %d bytes after its readers have stopped", size)
 	}
 }
 
