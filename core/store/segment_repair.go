@@ -127,7 +127,7 @@ func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 		return
 	}
 	x.busy = true
-	pt.reader.locate(p, x.damage.From, func(_, _ int64, err error, out *event.Buf) {
+	pt.loadMarks(p, f, x.damage.From, func(err error, out *event.Buf) {
 		pt.disk.failIfPrevented(err, out)
 		if err != nil {
 			x.busy, x.impossible = false, !errors.Is(err, errInvalidated)
@@ -158,6 +158,16 @@ func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 		})
 		out.StatFile(id, pt.path(p, event.FileSegment, f.base)) // a missing file cannot be patched
 	}, out)
+}
+
+// loadMarks loads the index of f, unless memory has its marks at offset and before the block in which that lies.
+func (pt *patcher) loadMarks(p *Partition, f *segmentFile, offset int64, then func(error, *event.Buf), out *event.Buf) {
+	g, near := p.segment(f), pt.cfg.IndexInterval
+	if _, pos := p.log.Locate(offset); offset > g.Base && (g.Unmarked(pos, near) || g.Unmarked(floorBlock(pos), near)) {
+		pt.reader.indexes.require(p, f, then, out)
+		return
+	}
+	then(nil, out)
 }
 
 // PatchWith supplies batches starting at the offset that Patch returned, and copies them. The caller must have

@@ -157,3 +157,22 @@ func TestPatch_HoldsTheFileDuringItsStat(t *testing.T) {
 	}
 	t.Fatal("the repair did not stat the segment")
 }
+
+func TestPatch_LoadsTheMarksBeforeTheFirstBatchAfterARestart(t *testing.T) {
+	w := newIndexedWorld(t, 300, 1500)
+	w.stop()
+	w.reopen()
+	for range 8 {
+		w.appendAndFlush(3000)
+	}
+	w.runFor(event.Second)
+	p := w.store.Get(testTP(0))
+	p.markDamaged(Damage{From: w.model()[p.tp].batches[300].BaseOffset(), To: p.Log().End()})
+	w.runWhile("locating", func() bool {
+		_, status := w.store.Patch(p, &w.out)
+		return status == PatchPending
+	})
+	if x := p.patch; x.impossible || x.to.Pos-x.from.Pos > 32<<10 {
+		t.Errorf("the repair of one batch covers bytes %d to %d; impossible: %t", x.from.Pos, x.to.Pos, x.impossible)
+	}
+}
