@@ -67,30 +67,31 @@
 // A reader that keeps up is served from the tail. A read of history takes these steps (read.go):
 //
 //  1. The segment's index gives a position at or before the offset, and a cursor starts there (read_cursor.go).
-//  2. If the read cache lacks that position, the cursor starts a load of up to Config.MaxReadBytes, or waits for one
+//  2. If the read cache lacks that position, the cursor starts a load of about Config.MaxReadBytes, or waits for one
 //     that is in flight (read_cache_load.go). It gathers any bytes that are in retained chunks (retain_read.go).
 //  3. The load verifies each batch's CRC and offsets, and the running checksum that proves the batches belong there
 //     (segment_verify.go). The cache keeps that buffer as a span, which is a range of whole batches.
 //  4. The result points into the spans and holds their buffers, so nothing is verified again. Only a result that
 //     uses little of those buffers is copied.
 //  5. The store remembers where the read has ended. It loads ahead of a reader that continues there, and releases the
-//     spans that all readers have passed (read_scan.go).
+//     spans that all readers of the segment have passed (read_scan.go). Those that it keeps for a slower reader have a
+//     size limit, and expire after 5 s.
 //
-// Scrubbing, repairs, rebuilds and all reads of a damaged partition use a cursor without the cache, because they must
-// see what is on the disk.
+// The read cache also keeps the buffers of recent segment writes. Scrubbing, repairs, rebuilds and all reads of a
+// damaged partition use a cursor without spans, because they must see what is on the disk.
 //
 // # Recovery
 //
-// The input of recovery is a checkpoint, the journal frames after it, and the segment blocks that those two refer to.
-// A crash can interrupt recovery at any point, so it leaves that input as it is until a new checkpoint has replaced it
-// (S-31). recoverySteps lists the steps, which run one after the other, in three parts.
+// The input of recovery is a checkpoint, the journal frames after it, and the segment blocks and retained chunks that
+// those two refer to. A crash can interrupt recovery at any point, so it leaves that input as it is until a new
+// checkpoint has replaced it (S-31). recoverySteps lists the steps, which run one after the other, in three parts.
 //
 // First, recovery makes a plan. Unless it has to format an empty directory, it only reads, so a store that it refuses
 // is unchanged.
 //
 //  1. It chooses the checkpoint that the hard state names, and loads it (recovery_control.go, recovery_validate.go).
 //     Each checkpoint file holds its image twice. If both are corrupt, the older checkpoint will do, provided that the
-//     journal still has every frame after it.
+//     journal still has every frame after it, and it lists no retained chunks.
 //  2. It lists the journal entries that the checkpoint does not cover (recovery_journal.go), and reads the blocks of
 //     direct writes (recovery_direct.go). An invalid entry that may have been in flight is torn, and is
 //     discarded. Any other is lost, and its batches become Damage.
@@ -100,13 +101,14 @@
 //     write and the files to remove (recovery_plan.go). No block that holds the only copy of a batch is in that list.
 //
 // Second, it executes the plan (recovery_execute.go). It syncs what it has read, since after a process crash that may
-// be only in the page cache. It records which checkpoint and which frames it has chosen, so that the next recovery
-// chooses the same, and removes the files that those have discarded. It then writes the blocks, syncs again, and
-// publishes a checkpoint. The save of the hard state that does so also starts a new incarnation of the journal, in
-// which the old frames are invalid. After a crash before that save, the next recovery arrives at the same logs.
+// be only in the page cache. It makes sure that the next recovery will choose the same checkpoint and the same frames.
+// It removes the files that no recovery can need (isGarbage), because a full disk must get their space back. It then
+// writes the blocks, syncs again, and publishes a checkpoint. The save of the hard state that does so also starts a new
+// incarnation of the journal, in which the old frames are invalid. After a crash before that save, the next recovery
+// arrives at the same logs.
 //
-// Third, it removes the files whose batches it has copied, and starts the journal. Only the Ready store truncates
-// segments.
+// Third, it removes the other files that are in no log, such as those whose batches it has copied, and starts the
+// journal. Only the Ready store truncates segments.
 //
 // # Damage
 //
@@ -132,7 +134,8 @@
 //	S-7   Entries are staged only while the store is Ready.
 //	S-8   A damaged partition accepts no appends.
 //	S-9   Every completion belongs to an operation of this store.
-//	S-10  A log is never truncated below its start offset.
+//	S-10  A log is never truncated below its start offset, nor so that a compacted segment gets appends: a direct
+//	      entry does not name its segment's revision.
 //	S-11  The count of unwritten bytes, which drives backpressure, is exact (expensive).
 //	S-12  A frame that a checkpoint waits for fits in the journal; other control entries leave space for it.
 //	S-13  The log start offset never passes the flushed offset.

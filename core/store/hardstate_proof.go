@@ -21,7 +21,7 @@ import (
 // corrupted before the next is written, the store refuses to open rather than silently dropping it.
 
 // isProven reports whether any future recovery will know that frame seq was durable. All replayed frames count, since
-// no file is cut or removed for them before recovery has published its checkpoint.
+// recovery proves them itself before it removes a file (proveFrames), and cuts none.
 func (hs *hardStateWriter) isProven(seq uint64) bool {
 	return hs.state == Opening || seq < max(hs.journal.Proven(), hs.durable.Super.Durable)
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -186,9 +187,7 @@ func (g *gather) read(file event.File, from, to int64, then readFunc, out *event
 // finishRead accounts for a completed read, and starts further ones or ends the gather.
 func (g *gather) finishRead(err error, out *event.Buf) {
 	g.waiting--
-	if g.err == nil {
-		g.err = err
-	}
+	g.err = cmp.Or(g.err, err)
 	for g.err == nil && len(g.queue) > 0 && g.waiting < gatherDepth {
 		g.start(g.queue[0], out)
 		g.queue = g.queue[1:]

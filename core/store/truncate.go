@@ -29,8 +29,8 @@ func (s *Store) CanTruncate(p *Partition) bool {
 }
 
 // Truncate truncates p to offset to, as instructed by the leader of epoch. The offset must be a batch boundary at or
-// above the log start offset. Leader epochs that start at or after it are removed, even if no records are. Reads in
-// flight fail, and derived state is rebuilt.
+// above the log start offset, and not the start of a compacted segment. Leader epochs that start at or after it are
+// removed, even if no records are. Reads in flight fail, and derived state is rebuilt.
 //
 // Pending trims take effect at once, although they are not durable. A caller that reports the log start offset to
 // others must therefore wait until HasPendingTrim returns false.
@@ -61,6 +61,10 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 		roll, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
 		s.writer.applyRoll(p, roll, out)
 	}
+	if p.active().revision > 0 {
+		invariant.Violated("S-10: truncation of %s-%d to offset %d, where a compacted segment starts",
+			p.tp.Topic, p.tp.Partition, to)
+	}
 	s.segments.enqueue(p)
 	s.reader.rebuildDerived(p, out)
 }
@@ -83,13 +87,9 @@ func (p *Partition) sizeAt(to int64) int64 {
 	if b := p.tail.containing(to); b != nil && b.base == to {
 		return b.pos
 	}
-	i, pos := p.log.Locate(to)
-	if n := len(g.Index.Entries); n > 0 && pos > 0 {
-		for k := n - 1; k >= 0 && g.Index.Entries[k].Offset >= to; k-- {
-			if g.Index.Entries[k].Offset == to && p.log.Segments()[i].Base == g.Base {
-				return pos
-			}
-		}
+	_, pos := p.log.Locate(to)
+	if e := g.Index.At(pos); e != nil && e.Offset == to {
+		return pos
 	}
 	return unknownSize
 }
