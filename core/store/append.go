@@ -35,7 +35,8 @@ type logWriter struct {
 	hwDirty      []*Partition    // partitions whose high watermark is not journaled yet
 	hwDirtyAt    event.Time      // since when
 	level        event.Level     // see SetLevel
-	flushTimes   flushTimes
+	flushWait    event.Time      // in all, of the flushCount appends since the last TakeFlushTime
+	flushCount   int64
 }
 
 // stage adds an entry for p to the journal's open frame. It returns the frame's sequence number, the journal's copy

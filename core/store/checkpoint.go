@@ -219,7 +219,7 @@ func (c *checkpointer) updateHardState(h *HardState) {
 	h.Clean = c.final
 }
 
-// checkpointFile returns the name of checkpoint file i, which is 0 or 1.
+// checkpointFile returns the name of checkpoint file i, which is 0 or 1 unless a reshard has staged it.
 func (e *env) checkpointFile(i int) event.File {
 	return event.File{Kind: event.FileCheckpoint, Store: e.cfg.Machine, Base: int64(i)}
 }

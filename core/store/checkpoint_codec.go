@@ -190,7 +190,7 @@ func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imageParti
 	}
 	damage := append(p.derived.captureRepair(), p.damage...)
 	if p.HasPendingTrim() {
-		damage = damageFrom(damage, p.StagedStart())
+		damage = clipDamage(damage, p.StagedStart(), p.log.End())
 	}
 	for _, d := range damage {
 		if d.Kept {

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -325,6 +324,12 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 		}
 		end(out)
 	}
+	abandon := func(out *event.Buf) { // A retry would keep the space that a checkpoint needs.
+		out.Hit("store/move-no-space")
+		c.disk.releaseReserve(out)
+		c.source, c.targets, c.resumeAt, c.retain.sets.Changed = nil, nil, c.now+maxRetryBackoff, true
+		end(out)
+	}
 	verify := true //nolint:staticcheck // a mutant must be an if statement of its own
 	if mutant.Enabled(mutant.MoveUnverified) {
 		verify = false
@@ -342,29 +347,8 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 			end(out)
 		default:
 			clear(data[min(f.Size(), r.To)-r.From:]) // truncated batches
-			c.write(file, r.From, data, written, end, out)
+			out.WriteFile(c.disk.attempt("write", file, r.To-r.From, abandon, written), file, r.From, data, false)
 		}
 	}
 	g.run(retained.Ranges{r}, out)
-}
-
-// write writes part of a range and calls written. On a full disk it abandons the move instead of retrying, so that it
-// does not keep the space that a checkpoint needs.
-func (c *consolidator) write(
-	file event.File, at int64, data []byte, written, abandoned func(*event.Buf), out *event.Buf,
-) {
-	id := c.disk.register(func(ev *event.Event, out *event.Buf) {
-		switch {
-		case ev.Status == event.StatusNoSpace && c.state != ReadOnly:
-			out.Hit("store/move-no-space")
-			c.disk.releaseReserve(out)
-			c.source, c.targets, c.resumeAt, c.retain.sets.Changed = nil, nil, c.now+maxRetryBackoff, true
-			abandoned(out)
-		case ev.Status == event.StatusOK && ev.N != int64(len(data)):
-			c.disk.owner.fail(fmt.Sprintf("write %s: short write, %d of %d bytes", file.Path(), ev.N, len(data)), out)
-		default:
-			c.disk.requireSuccess("write", file, nil, written)(ev, out)
-		}
-	})
-	out.WriteFile(id, file, at, data, false)
 }

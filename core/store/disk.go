@@ -62,6 +62,18 @@ func (d *diskIO) requireSuccess(what string, file event.File, retry, then func(*
 	}
 }
 
+// attempt registers an operation that is not retried: on a full disk it calls onFull instead of then. size is the length
+// of a write, and otherwise 0.
+func (d *diskIO) attempt(what string, file event.File, size int64, onFull, then func(*event.Buf)) event.IOID {
+	return d.register(func(ev *event.Event, out *event.Buf) {
+		if ev.Status == event.StatusNoSpace && d.state != ReadOnly {
+			onFull(out)
+			return
+		}
+		d.handleResult(what, ev, retryableOp{file: file, size: size, then: then}, out)
+	})
+}
+
 // handleResult continues, queues a retry or fails the store, depending on the result of x.
 func (d *diskIO) handleResult(what string, ev *event.Event, x retryableOp, out *event.Buf) {
 	d.retries.noteResult(ev)
@@ -71,6 +83,8 @@ func (d *diskIO) handleResult(what string, ev *event.Event, x retryableOp, out *
 	}
 	switch {
 	case d.state == ReadOnly: // ignore all results after a failure
+	case ev.Status == event.StatusOK && ev.N < x.size:
+		d.owner.fail(fmt.Sprintf("write %s: short write, %d of %d bytes", x.file.Path(), ev.N, x.size), out)
 	case succeeded:
 		x.then(out)
 	case ev.Status == event.StatusNoSpace && x.retry != nil:
@@ -90,12 +104,7 @@ func (d *diskIO) failOperation(what string, file event.File, status event.Status
 
 func (d *diskIO) write(file event.File, at int64, data []byte, durable bool, then func(*event.Buf), out *event.Buf) {
 	id := d.register(func(ev *event.Event, out *event.Buf) {
-		if ev.Status == event.StatusOK && ev.N != int64(len(data)) {
-			d.owner.fail(fmt.Sprintf("write %s at %d: short write, %d of %d bytes", file.Path(), at, ev.N, len(data)),
-				out)
-			return
-		}
-		x := retryableOp{file: file, then: then, required: durable}
+		x := retryableOp{file: file, size: int64(len(data)), then: then, required: durable}
 		if ev.Status == event.StatusNoSpace { // no other result needs this allocation
 			x.retry = func(out *event.Buf) { d.write(file, at, data, durable, then, out) }
 		}

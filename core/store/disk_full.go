@@ -31,6 +31,7 @@ type retryQueue struct {
 // retryableOp is an operation that can be repeated after ENOSPC.
 type retryableOp struct {
 	file     event.File
+	size     int64            // of a write
 	retry    func(*event.Buf) // emits the operation again
 	then     func(*event.Buf) // runs on success
 	required bool             // a durable write, which a journal frame may refer to; never skipped
@@ -181,5 +182,3 @@ func (d *diskIO) noteObsoleteFiles() { d.retries.filesDropped = true }
 
 // queuedRetries returns the number of operations waiting for free space.
 func (d *diskIO) queuedRetries() int { return len(d.retries.waiting) }
-
-func (d *diskIO) cancelRetries() { d.retries = retryQueue{} }

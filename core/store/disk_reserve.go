@@ -154,18 +154,14 @@ func (d *diskIO) growReserve(out *event.Buf) {
 
 // registerReserveStep registers an operation that grows the file. After ENOSPC it frees what that may have allocated.
 func (d *diskIO) registerReserveStep(what string, then func(*event.Buf)) event.IOID {
-	return d.register(func(ev *event.Event, out *event.Buf) {
-		if ev.Status != event.StatusNoSpace || d.state == ReadOnly {
-			d.requireSuccess(what, d.reserveFile(), nil, then)(ev, out)
-			return
-		}
+	return d.attempt(what, d.reserveFile(), 0, func(out *event.Buf) {
 		out.Hit("store/reserve-missed")
 		if d.reserve.hasMinimum {
 			d.shrinkReserve(out)
 		} else {
-			d.removeReserve(func(*event.Buf) {}, out)
+			d.removeReserve(proceed, out)
 		}
-	})
+	}, then)
 }
 
 // shrinkReserve truncates the file to its minimum, and schedules the next attempt to grow it.

@@ -31,7 +31,7 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 		x := &lw.inFlight[n]
 		n++
 		if x.at <= lw.now {
-			lw.flushTimes.add(lw.now - x.at)
+			lw.flushWait, lw.flushCount = lw.flushWait+lw.now-x.at, lw.flushCount+1
 			lw.retain.policy.NoteFlushed(lw.now - x.at)
 		}
 		if x.p == nil {
@@ -40,10 +40,7 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 		x.f.MarkDurable(x.end)
 		x.p.log.Flush(x.next)
 		lw.segments.advanceOverExtents(x.p, x.f, out)
-		if !x.p.flushQueued {
-			x.p.flushQueued = true
-			lw.flushed = append(lw.flushed, x.p)
-		}
+		lw.noteFlushed(x.p)
 		if x.f.hasWork(int64(lw.cfg.WriteBehind)) && !lw.retain.defers(x.f) || lw.segments.needsPreallocation(x.f) {
 			lw.segments.enqueue(x.p)
 		}
@@ -79,6 +76,19 @@ func (lw *logWriter) stampInFlight() {
 	for i := len(lw.inFlight) - 1; i >= 0 && lw.inFlight[i].at == event.Never; i-- {
 		lw.inFlight[i].at = lw.now
 	}
+}
+
+func (lw *logWriter) noteFlushed(p *Partition) {
+	if !p.flushQueued {
+		p.flushQueued, lw.flushed = true, append(lw.flushed, p)
+	}
+}
+
+// TakeFlushTime returns the mean time from an append to its flush since the previous call, or 0 if none was flushed.
+func (s *Store) TakeFlushTime() event.Time {
+	mean := s.writer.flushWait / event.Time(max(s.writer.flushCount, 1))
+	s.writer.flushWait, s.writer.flushCount = 0, 0
+	return mean
 }
 
 // TakeFlushed returns the partitions whose flushed offset or log start offset has advanced since the last call. The

@@ -47,7 +47,7 @@ func (hs *hardStateWriter) publish(generation uint64, change func(*HardState), t
 
 // writeIdentity writes generation to the slot that was not written last.
 func (hs *hardStateWriter) writeIdentity(generation uint64, then func(*event.Buf), out *event.Buf) {
-	file := event.File{Kind: event.FileIdentity, Store: hs.cfg.Machine}
+	file := hs.dir(event.FileIdentity)
 	slot := format.Wrap(format.MagicIdentity,
 		encodeIdentity(identity{directory: hs.wanted.Directory, generation: generation}))
 	hs.disk.writePadded(file, int64(hs.identity.other)*slotSize, slot, true, func(out *event.Buf) {

@@ -142,14 +142,10 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 	}, out)
 }
 
-// rebuild completes the index by scanning the part of f that x does not cover. If the running checksum at the end is
-// known, it validates the batch headers, and the records are not verified.
-func (ix *indexer) rebuild(p *Partition, f *segmentFile, x log.Index, out *event.Buf) {
-	out.Hit("store/index-rebuilt")
-	ix.scan(p, f, x, 1, out)
-}
-
+// scan completes the index by reading the part of f that x does not cover. If the running checksum at the end is known,
+// it validates the batch headers, and the records are not verified.
 func (ix *indexer) scan(p *Partition, f *segmentFile, x log.Index, try int, out *event.Buf) {
+	out.Hit("store/index-rebuilt")
 	from, want := p.segment(f).Index.From, p.segment(f).Index.Sum
 	if n := len(x.Entries); want != 0 && n > 0 && x.Entries[n-1].Sum == 0 {
 		x = log.Index{} // cannot resume without a checksum

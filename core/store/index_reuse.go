@@ -51,7 +51,7 @@ func (ix *indexer) loadReusable(p *Partition, f *segmentFile, out *event.Buf) {
 			return
 		}
 		f.reusableBelow = 0
-		ix.rebuild(p, f, entriesBelow(x, math.MaxInt64, p.segment(f).Index.From), out)
+		ix.scan(p, f, entriesBelow(x, math.MaxInt64, p.segment(f).Index.From), 1, out)
 	}, out)
 }
 

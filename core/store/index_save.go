@@ -102,7 +102,7 @@ func (ix *indexer) advance(p *Partition, f *segmentFile, out *event.Buf) {
 // grow with each restart.
 func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, out *event.Buf) {
 	if len(f.indexWaiters) > 0 {
-		ix.rebuild(p, f, x, out)
+		ix.scan(p, f, x, 1, out)
 		return
 	}
 	known := int64(0)
@@ -114,7 +114,7 @@ func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, o
 	case !f.sealed && !ix.isOutgrown(f): // the index file covers more than was assumed
 		f.indexDue = false
 	case !f.sealed && cheap && ix.state == Ready:
-		ix.rebuild(p, f, x, out)
+		ix.scan(p, f, x, 1, out)
 		return
 	default:
 		f.indexDue, f.unindexed = false, true

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -29,7 +30,7 @@ type Reshard struct {
 	metadata *Store
 	shards   []*Store // by shard index; used only for file I/O, never opened
 	step     reshardStep
-	waiting  int // operations in flight
+	waiting  int // renames, and operations of the metadata store, in flight
 	refusal  Refusal
 	images   []*image // by new shard index
 	moves    []partitionMove
@@ -180,7 +181,7 @@ func (m *Reshard) refuse(code event.HaltCode, format string, args ...any) {
 
 // nextStep starts the next step if the current one is complete, and reports whether it did.
 func (m *Reshard) nextStep(now event.Time, out *event.Buf) bool {
-	if m.waiting > 0 {
+	if m.waiting > 0 || slices.ContainsFunc(m.shards, func(s *Store) bool { return !s.disk.isIdle() }) {
 		return false
 	}
 	switch m.step {
@@ -190,9 +191,6 @@ func (m *Reshard) nextStep(now event.Time, out *event.Buf) bool {
 		}
 		m.begin(out)
 	case reshardScanning:
-		if m.isScanning() {
-			return false
-		}
 		m.redistribute(out)
 	case reshardStaging:
 		m.step = reshardCommitting
@@ -212,7 +210,7 @@ func (m *Reshard) nextStep(now event.Time, out *event.Buf) bool {
 			return false
 		}
 		m.step = reshardSyncing
-		m.sync(func(*event.Buf) {}, out)
+		m.sync(proceed, out)
 	case reshardSyncing:
 		m.removeOldStores(out)
 	case reshardRemoving:
@@ -281,15 +279,10 @@ func (m *Reshard) removeStaged(out *event.Buf) {
 	m.step = reshardCleaning
 	for _, s := range m.shards[:m.cfg.To] {
 		for k := range stagedCopies {
-			m.waiting++
-			s.disk.remove(s.stagedFile(k), func(*event.Buf) { m.waiting-- }, out)
+			s.disk.remove(s.stagedFile(k), proceed, out)
 		}
 	}
 }
 
 // stagedFile returns the name of copy k of a reshard's staged image.
-func (e *env) stagedFile(k int) event.File {
-	f := e.dir(event.FileCheckpoint)
-	f.Base = int64(stagedFirst + k)
-	return f
-}
+func (e *env) stagedFile(k int) event.File { return e.checkpointFile(stagedFirst + k) }

@@ -11,9 +11,7 @@ func (m *Reshard) readStaged(out *event.Buf) {
 	m.step = reshardReading
 	m.images = make([]*image, m.cfg.To)
 	for i, s := range m.shards[:m.cfg.To] {
-		m.waiting++
 		s.disk.list(s.dir(event.DirStore), func(files []event.FileInfo, out *event.Buf) {
-			m.waiting--
 			for _, f := range files {
 				if f.File.Kind == event.FileCheckpoint && f.File.Base >= stagedFirst && f.Size > 0 {
 					m.readCopy(i, f, out)
@@ -25,10 +23,8 @@ func (m *Reshard) readStaged(out *event.Buf) {
 
 func (m *Reshard) readCopy(i int, f event.FileInfo, out *event.Buf) {
 	s := m.shards[i]
-	m.waiting++
 	s.disk.readVerified(f.File, 0, f.Size, format.IntactFunc(format.MagicCheckpoint),
 		func(data []byte, _ error, out *event.Buf) { // A failed read has no data.
-			m.waiting--
 			img, err := decodeImage(s.settings(), data)
 			switch {
 			case err != nil:
@@ -56,11 +52,7 @@ func (m *Reshard) createStores(out *event.Buf) {
 				m.moves = append(m.moves, partitionMove{p.tp, from, i})
 			}
 		}
-		m.waiting++
-		s.disk.remove(s.dir(event.DirJournal), func(out *event.Buf) {
-			m.waiting--
-			m.writeControlFiles(i, out)
-		}, out)
+		s.disk.remove(s.dir(event.DirJournal), func(out *event.Buf) { m.writeControlFiles(i, out) }, out)
 	}
 	m.total = len(m.moves)
 }
@@ -73,19 +65,15 @@ func (m *Reshard) writeControlFiles(i int, out *event.Buf) {
 		Directory: directory, Node: -1, Vote: -1, Generation: 1, Clean: true,
 		Super: journal.Superblock{Secret: s.cfg.Secret, Incarnation: 1, First: 1, Durable: 1},
 	}
-	image := s.dir(event.FileCheckpoint)
-	other := image
-	other.Base = 1
-	m.waiting += 4
-	done := func(*event.Buf) { m.waiting-- }
+	image, other := s.checkpointFile(0), s.checkpointFile(1)
 	s.disk.overwrite(s.dir(event.FileHardState),
-		fillBothSlots(format.Wrap(format.MagicHardState, encodeHard(&hard, 1))), done, out)
+		fillBothSlots(format.Wrap(format.MagicHardState, encodeHard(&hard, 1))), proceed, out)
 	s.disk.overwrite(s.dir(event.FileIdentity),
-		fillBothSlots(format.Wrap(format.MagicIdentity, encodeIdentity(identity{directory, 1}))), done, out)
+		fillBothSlots(format.Wrap(format.MagicIdentity, encodeIdentity(identity{directory, 1}))), proceed, out)
 	s.disk.create(image, func(out *event.Buf) {
-		s.disk.writeMirrored(image, format.Wrap(format.MagicCheckpoint, m.images[i].encode()), done, out)
+		s.disk.writeMirrored(image, format.Wrap(format.MagicCheckpoint, m.images[i].encode()), proceed, out)
 	}, out)
-	s.disk.create(other, func(out *event.Buf) { s.disk.truncate(other, 0, done, out) }, out)
+	s.disk.create(other, func(out *event.Buf) { s.disk.truncate(other, 0, proceed, out) }, out)
 }
 
 func fillBothSlots(slot []byte) []byte {
@@ -119,7 +107,6 @@ func (m *Reshard) submitRenames(out *event.Buf) {
 func (m *Reshard) removeOldStores(out *event.Buf) {
 	m.step = reshardRemoving
 	for i := m.cfg.To; i < m.from; i++ {
-		m.waiting++
-		m.shards[i].disk.remove(m.shards[i].dir(event.DirStore), func(*event.Buf) { m.waiting-- }, out)
+		m.shards[i].disk.remove(m.shards[i].dir(event.DirStore), proceed, out)
 	}
 }

@@ -19,10 +19,6 @@ func (m *Reshard) scanOldStores(out *event.Buf) {
 	}
 }
 
-func (m *Reshard) isScanning() bool {
-	return slices.ContainsFunc(m.shards[:m.from], func(s *Store) bool { return !s.disk.isIdle() })
-}
-
 // redistribute builds the new shards' images from the old checkpoints, and stages them.
 func (m *Reshard) redistribute(out *event.Buf) {
 	m.images = make([]*image, m.cfg.To)
@@ -91,15 +87,13 @@ func (m *Reshard) writeStaged(out *event.Buf) {
 	m.step = reshardStaging
 	// These stores are not open, so none would shrink its reserve for another. The next start allocates them again.
 	for _, s := range m.shards[:m.from] {
-		m.waiting++
-		s.disk.removeReserve(func(*event.Buf) { m.waiting-- }, out)
+		s.disk.removeReserve(proceed, out)
 	}
 	for i, img := range m.images {
 		s := m.shards[i]
 		data := format.Wrap(format.MagicCheckpoint, img.encode())
 		for k := range stagedCopies {
-			m.waiting++
-			s.disk.overwrite(s.stagedFile(k), data, func(*event.Buf) { m.waiting-- }, out)
+			s.disk.overwrite(s.stagedFile(k), data, proceed, out)
 		}
 	}
 	m.images = nil

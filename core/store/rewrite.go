@@ -1,7 +1,6 @@
 package store
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -144,15 +143,12 @@ func (rw *Rewriter) register(what string, memory *event.Buffer, size int64) even
 	name, end := rw.pathOf(x.p, event.FileSegment, x.file), rw.segments.beginOp(x.p, x.file)
 	return rw.disk.register(func(ev *event.Event, out *event.Buf) {
 		out.Drop(memory)
-		switch {
-		case ev.Status == event.StatusNoSpace:
+		if ev.Status == event.StatusNoSpace {
 			x.noSpace = true
 			end(out)
-		case ev.Status == event.StatusOK && ev.N < size:
-			rw.disk.owner.fail(fmt.Sprintf("write %s: short write, %d of %d bytes", name.Path(), ev.N, size), out)
-		default:
-			rw.disk.requireSuccess(what, name, nil, end)(ev, out)
+			return
 		}
+		rw.disk.handleResult(what, ev, retryableOp{file: name, size: size, then: end}, out)
 	})
 }
 

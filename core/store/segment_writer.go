@@ -210,21 +210,17 @@ func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Bu
 	f.neededLength = 0
 	sw.disk.budget.allocate(max(size-f.Length(), 0))
 	file := sw.path(p, event.FileSegment, f.base)
-	id := sw.disk.register(func(ev *event.Event, out *event.Buf) {
-		if ev.Status == event.StatusNoSpace {
-			f.preallocateAt = sw.now + maxRetryBackoff
-			// The file keeps what the failed call has allocated. A small part is not worth a truncation and a sync.
-			if size-f.Length() > maxWriteBytes && len(p.damage) == 0 {
-				f.excessBlocks = true
-			}
-			end(out)
-			return
+	id := sw.disk.attempt("reserve", file, 0, func(out *event.Buf) {
+		f.preallocateAt = sw.now + maxRetryBackoff
+		// The file keeps what the failed call has allocated. A small part is not worth a truncation and a sync.
+		if size-f.Length() > maxWriteBytes && len(p.damage) == 0 {
+			f.excessBlocks = true
 		}
-		sw.disk.requireSuccess("reserve", file, nil, func(out *event.Buf) {
-			f.Extend(size)
-			sw.hasPreallocated = sw.hasPreallocated || optional
-			end(out)
-		})(ev, out)
+		end(out)
+	}, func(out *event.Buf) {
+		f.Extend(size)
+		sw.hasPreallocated = sw.hasPreallocated || optional
+		end(out)
 	})
 	out.ReserveFile(id, file, f.Ranges().End(), size) // the holes must take no space
 }

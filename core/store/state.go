@@ -30,7 +30,7 @@ func (s *Store) fail(text string, out *event.Buf) {
 	if s.state == Ready && !s.stopRequested {
 		out.Hit("store/read-only")
 		s.state = ReadOnly
-		s.disk.cancelRetries()
+		s.disk.retries = retryQueue{}
 		s.disk.check.failedAfter = event.NewIOID(s.cfg.Machine, s.disk.lastID)
 		s.disk.check.schedule(s.now, s.cfg.RecheckAfter)
 		s.ckpt.capture = imageCapture{}
@@ -58,8 +58,7 @@ func (s *Store) becomeReady(out *event.Buf) {
 
 // refuse ends recovery in the Refused state.
 func (s *Store) refuse(code event.HaltCode, reason string, out *event.Buf) {
-	dir := event.File{Kind: event.DirStore, Store: s.cfg.Machine}.Path()
-	s.refuseWith(*newRefusal(code, dir, reason), out)
+	s.refuseWith(*newRefusal(code, s.dir(event.DirStore).Path(), reason), out)
 }
 
 func (s *Store) refuseWith(r Refusal, out *event.Buf) {

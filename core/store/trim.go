@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -100,10 +101,7 @@ func (lw *logWriter) advanceTrims(out *event.Buf) {
 		}
 		lw.segments.enqueue(x.p)
 		lw.reader.rebuildDerived(x.p, out)
-		if !x.p.flushQueued {
-			x.p.flushQueued = true
-			lw.flushed = append(lw.flushed, x.p)
-		}
+		lw.noteFlushed(x.p)
 	}
 	if len(lw.trims) > 0 && lw.capacity() <= 0 {
 		lw.hard.proveNow(lw.trims[0].seq, out) // a full journal may have no space for a proving frame
@@ -197,7 +195,7 @@ func (p *Partition) hasDeletedDamage() bool {
 // damage is marked for a rebuild.
 func (p *Partition) dropDamageBelow(start int64) {
 	if len(p.damage) > 0 {
-		p.damage = damageFrom(p.damage, start)
+		p.damage = clipDamage(p.damage, start, math.MaxInt64)
 		p.noteDamageChange()
 	}
 	if len(p.damage) == 0 && p.derived.partial {
@@ -207,25 +205,17 @@ func (p *Partition) dropDamageBelow(start int64) {
 
 // dropDamageFrom forgets damage at or above the truncation offset to.
 func (p *Partition) dropDamageFrom(to int64) {
-	if n := len(p.damage); n == 0 || p.damage[n-1].To <= to {
-		return
+	if n := len(p.damage); n > 0 && p.damage[n-1].To > to {
+		p.damage = clipDamage(p.damage, 0, to)
+		p.noteDamageChange()
 	}
-	var left []Damage
-	for _, d := range p.damage {
-		d.To = min(d.To, to)
-		if d.From < d.To {
-			left = append(left, d)
-		}
-	}
-	p.damage = left
-	p.noteDamageChange()
 }
 
-// damageFrom returns the parts of damage at or above start.
-func damageFrom(damage []Damage, start int64) (left []Damage) {
+// clipDamage returns the parts of damage in [from, to).
+func clipDamage(damage []Damage, from, to int64) (left []Damage) {
 	for _, d := range damage {
-		if d.To > start {
-			d.From = max(d.From, start)
+		d.From, d.To = max(d.From, from), min(d.To, to)
+		if d.From < d.To {
 			left = append(left, d)
 		}
 	}

@@ -103,9 +103,6 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	out.Hit("store/truncated")
 	p.hw, p.hwRecorded = min(p.hw, to), min(p.hwRecorded, to) // a failback discards committed records
 	lw.disk.noteObsoleteFiles()
-	if size == unknownSize {
-		size = p.sizeAt(to) // replay may have more in memory than the original writer had
-	}
 	unresolved := size == unknownSize
 	if unresolved {
 		_, size = p.log.Locate(to)
