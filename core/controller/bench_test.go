@@ -42,10 +42,11 @@ func create(
 	return Draft(im, records)
 }
 
-// BenchmarkCreateTopic creates a 10-partition topic in an empty and in a large cluster. The cost should not depend on
-// the size of the cluster.
+// BenchmarkCreateTopic creates a 10-partition topic in clusters of three sizes, on which the cost should not depend.
+// Placement takes the other topics into account only in the medium one.
 func BenchmarkCreateTopic(b *testing.B) {
-	for name, im := range map[string]*metadata.Image{"empty": cluster(3), "large": largeImage(b)} {
+	medium := buildImage(b, 3, 160, 3)
+	for name, im := range map[string]*metadata.Image{"empty": cluster(3), "medium": medium, "large": largeImage(b)} {
 		b.Run(name, func(b *testing.B) {
 			c := controller()
 			for b.Loop() {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/placement"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
@@ -38,8 +39,11 @@ type Config struct {
 	NodeCertificates bool
 }
 
-// Controller turns requests into metadata records. It has no state besides its configuration.
-type Controller struct{ cfg Config }
+// Controller turns requests into metadata records. No decision depends on an earlier one.
+type Controller struct {
+	cfg     Config
+	counter placement.Counter
+}
 
 // New returns a Controller.
 func New(cfg Config) *Controller {

@@ -5,7 +5,7 @@
 //	                  |
 //	                Image: committed metadata, plus earlier decisions of the same batch
 //
-// It keeps no state, so a decision depends only on the image, the request and the random source. The caller,
+// Its only state is a cache: a decision depends only on the image, the request and the random source. The caller,
 // core/controller/active, keeps one batch in flight, applies each decision to a draft image before requesting the
 // next, and responds only after the batch is committed.
 //

@@ -21,7 +21,7 @@ func (c *Controller) lazyPlacer(im *metadata.Image) func() *placement.Placer {
 	var placer *placement.Placer
 	return func() *placement.Placer {
 		if placer == nil {
-			placer = placement.New(im, activeBrokers(im), c.cfg.Rand.Uint64())
+			placer = c.counter.NewPlacer(im, activeBrokers(im), c.cfg.Rand.Uint64())
 		}
 		return placer
 	}

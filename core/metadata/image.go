@@ -225,6 +225,12 @@ func (im *Image) Colliding(name string) string {
 // Topics yields the topics in name order.
 func (im *Image) Topics() iter.Seq[*Topic] { return im.names.all() }
 
+// ChangedTopics yields, in name order, the topic in before and the one in im for each name under which they may differ.
+// Either may be nil. It is fast if one image is derived from the other.
+func (im *Image) ChangedTopics(before *Image) iter.Seq2[*Topic, *Topic] {
+	return differences(&before.names, &im.names)
+}
+
 // TopicCount counts the topics.
 func (im *Image) TopicCount() int { return im.names.count }
 

@@ -87,6 +87,35 @@ func (s *sorted[K, V]) all() iter.Seq[V] {
 	}
 }
 
+// differences yields the old and the new value of each key that has changed, in key order. A missing key has the zero
+// value. It skips the leaves that the maps share.
+func differences[K any, V comparable](old, now *sorted[K, V]) iter.Seq2[V, V] {
+	return func(yield func(V, V) bool) {
+		var i, j entry
+		var none V
+		for {
+			for i.leaf < len(old.spine) && j.leaf < len(now.spine) && old.spine[i.leaf] == now.spine[j.leaf] {
+				i, j = entry{leaf: i.leaf + 1}, entry{leaf: j.leaf + 1}
+			}
+			oldKey, a, afterI, inOld := old.entry(i)
+			key, b, afterJ, inNow := now.entry(j)
+			switch {
+			case !inOld && !inNow:
+				return
+			case !inNow || inOld && now.cmp(oldKey, key) < 0:
+				i, b = afterI, none
+			case !inOld || now.cmp(oldKey, key) > 0:
+				j, a = afterJ, none
+			default:
+				i, j = afterI, afterJ
+			}
+			if a != b && !yield(a, b) {
+				return
+			}
+		}
+	}
+}
+
 // seek returns the position of the first key >= k.
 func (s *sorted[K, V]) seek(k K) entry {
 	at, i, _ := s.find(k)

@@ -37,6 +37,37 @@ func (f *frozen) check(t *rapid.T) {
 	}
 }
 
+func (f *frozen) checkDifferences(t *rapid.T, now *frozen) {
+	keys := maps.Clone(f.model)
+	maps.Copy(keys, now.model)
+	var got, want [][2]int
+	for _, k := range slices.Sorted(maps.Keys(keys)) {
+		if f.model[k] != now.model[k] {
+			want = append(want, [2]int{f.model[k], now.model[k]})
+		}
+	}
+	for a, b := range differences(&f.s, &now.s) {
+		got = append(got, [2]int{a, b})
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("got the differences %v, want %v", got, want)
+	}
+}
+
+func TestDifferences_SkipsSharedLeaves(t *testing.T) {
+	compared := 0
+	old := sorted[int, int]{cmp: func(a, b int) int { compared++; return a - b }}
+	for k := range 100 * leafMax {
+		old.put(nil, 2*k, 1)
+	}
+	now := old
+	now.put(new(token), 1001, 2)
+	compared = 0
+	if got := maps.Collect(differences(&old, &now)); len(got) != 1 || got[0] != 2 || compared > 4*leafMax {
+		t.Errorf("found %v with %d comparisons", got, compared)
+	}
+}
+
 func TestSorted_EqualsAMapAndOldCopiesNeverChange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, model := sorted[int, int]{cmp: cmp.Compare[int]}, map[int]int{}
@@ -62,6 +93,7 @@ func TestSorted_EqualsAMapAndOldCopiesNeverChange(t *testing.T) {
 			copies = append(copies, frozen{s, maps.Clone(model)})
 			for i := range copies {
 				copies[i].check(t)
+				copies[i].checkDifferences(t, &copies[len(copies)-1])
 			}
 		}
 	})

@@ -169,9 +169,8 @@ func (c *clusterLog) logBrokers(before, now *metadata.Image) {
 
 // compareTopics records the changes to existing partitions. Images share whatever has not changed.
 func (c *clusterLog) compareTopics(before, now *metadata.Image) {
-	for t := range now.Topics() {
-		old := before.Topic(t.ID)
-		if old == nil || old == t {
+	for old, t := range now.ChangedTopics(before) {
+		if old == nil || t == nil || old.ID != t.ID {
 			continue
 		}
 		for p := range t.Partitions() {

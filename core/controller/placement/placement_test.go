@@ -18,6 +18,7 @@ type cluster struct {
 	im      *metadata.Image
 	brokers []*metadata.Broker
 	rand    *rand.Source
+	counter Counter
 }
 
 func newCluster(seed uint64, racks []string, shards func(broker int) int) *cluster {
@@ -49,7 +50,7 @@ func (c *cluster) apply(records ...metadata.Record) {
 
 // add adds partitions to a topic, which it creates if necessary.
 func (c *cluster) add(name string, partitions, replicas int) {
-	pl := New(c.im, c.brokers, c.rand.Uint64())
+	pl := c.counter.NewPlacer(c.im, c.brokers, c.rand.Uint64())
 	if c.im.TopicNamed(name) == nil {
 		c.apply(&metadata.TopicRecord{Name: name, ID: pl.ChooseID(partitions, func() (id event.UUID) {
 			for i := range id {
@@ -243,10 +244,38 @@ func TestPlace_EqualRacks(t *testing.T) {
 	})
 }
 
+func TestCounter_PlacesAsAfterCountingAllTopics(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := newCluster(rapid.Uint64().Draw(t, "seed"), make([]string, 5), func(broker int) int { return 1 + broker%3 })
+		images := []*metadata.Image{c.im}
+		for range 30 {
+			name := fmt.Sprint(c.rand.IntN(8))
+			switch topic := c.im.TopicNamed(name); {
+			case c.rand.IntN(10) == 0: // A draft is discarded.
+				c.im = images[c.rand.IntN(len(images))]
+			case topic != nil && c.rand.IntN(2) == 0:
+				c.apply(&metadata.RemoveTopicRecord{Topic: topic.ID})
+			default:
+				c.add(name, 1+c.rand.IntN(5), 3)
+			}
+			images = append(images, c.im)
+			brokers, random := c.brokers[c.rand.IntN(6)/5:], c.rand.Uint64()
+			kept, counted := c.counter.NewPlacer(c.im, brokers, random), newEmpty(brokers, random)
+			for topic := range c.im.Topics() {
+				counted.count(&counted.cluster, topic, 1)
+			}
+			got, want := kept.Place(&metadata.Topic{}, 4, 3), counted.Place(&metadata.Topic{}, 4, 3)
+			if !slices.EqualFunc(got, want, slices.Equal) {
+				t.Fatalf("got %v, want %v", got, want)
+			}
+		}
+	})
+}
+
 // BenchmarkPlace measures the largest request on a large cluster, which is one step of the controller.
 func BenchmarkPlace(b *testing.B) {
 	c := newEqualCluster(1, 30, 12, 3)
 	for b.Loop() {
-		New(c.im, c.brokers, 0).Place(&metadata.Topic{}, 10_000, 3)
+		c.counter.NewPlacer(c.im, c.brokers, 0).Place(&metadata.Topic{}, 10_000, 3)
 	}
 }

@@ -27,26 +27,38 @@ type broker struct {
 // and with so many partitions per shard, random choices are even enough.
 const maxCounted = 8192
 
-// New returns a Placer for the given brokers of im, of which there must be at least one. random breaks ties.
-func New(im *metadata.Image, brokers []*metadata.Broker, random uint64) *Placer {
+// Counter keeps the counts of the last image, so that a request visits only the topics that have changed since. That
+// does not affect any placement. The zero value is ready to use.
+type Counter struct {
+	im      *metadata.Image
+	brokers []*metadata.Broker
+	counted *Placer // has the brokers in their given order, and places nothing
+}
+
+// NewPlacer returns a Placer for the given brokers of im, of which there must be at least one. random breaks ties.
+func (c *Counter) NewPlacer(im *metadata.Image, brokers []*metadata.Broker, random uint64) *Placer {
 	pl := newEmpty(brokers, random)
-	partitions := 0
-	for t := range im.StoredTopics() {
-		partitions += int(t.Count())
-		if partitions > maxCounted {
-			return pl
-		}
+	if im.PartitionCount() > maxCounted {
+		*c = Counter{}
+		return pl
 	}
-	for t := range im.Topics() {
-		pl.count(&pl.cluster, t)
+	if !slices.Equal(c.brokers, brokers) {
+		*c = Counter{metadata.New(event.UUID{}), slices.Clone(brokers), newEmpty(brokers, 0)}
 	}
+	for old, t := range im.ChangedTopics(c.im) {
+		c.counted.count(&c.counted.cluster, old, -1)
+		c.counted.count(&c.counted.cluster, t, 1)
+	}
+	c.im = im
+	first := c.counted.byNode[pl.brokers[0].Node]
+	pl.cluster = c.counted.cluster.rotated(c.counted.shard(first, 0))
 	return pl
 }
 
 func newEmpty(brokers []*metadata.Broker, random uint64) *Placer {
 	pl, racks := &Placer{byNode: map[event.NodeID]int{}}, []string(nil)
 	first := int(random % uint64(len(brokers)))
-	for i, b := range slices.Concat(brokers[first:], brokers[:first]) {
+	for i, b := range rotated(brokers, first) {
 		if !slices.Contains(racks, b.Rack) { // Brokers without a rack share the rack "".
 			racks = append(racks, b.Rack)
 		}
@@ -66,8 +78,11 @@ func (pl *Placer) newTally() tally {
 	return tally{brokers: make([]count, len(pl.brokers)), shards: make([]count, pl.shards)}
 }
 
-// count adds the replicas of topic to t, apart from those on other brokers than the Placer's.
-func (pl *Placer) count(t *tally, topic *metadata.Topic) {
+// count adds the replicas of topic, which may be nil, n times to t, apart from those on brokers that pl lacks.
+func (pl *Placer) count(t *tally, topic *metadata.Topic, n int32) {
+	if topic == nil {
+		return
+	}
 	for p := range topic.Partitions() {
 		leader, hasLeader := shard{}, false
 		for r, node := range p.Replicas {
@@ -78,12 +93,12 @@ func (pl *Placer) count(t *tally, topic *metadata.Topic) {
 			s := pl.shard(i, int(pl.brokers[i].ShardOf(topic.ID, p)))
 			if r == 0 {
 				leader, hasLeader = s, true
-				t.addLeader(s, 1)
+				t.addLeader(s, n)
 				continue
 			}
-			t.addFollower(s, 1)
+			t.addFollower(s, n)
 			if r == 1 && hasLeader {
-				t.addSuccessor(leader, s, 1)
+				t.addSuccessor(leader, s, n)
 			}
 		}
 	}
@@ -116,7 +131,7 @@ func (pl *Placer) ChooseID(partitions int, draw func() event.UUID) event.UUID {
 // must not exceed Brokers.
 func (pl *Placer) Place(topic *metadata.Topic, partitions, replicas int) [][]event.NodeID {
 	x := &extension{Placer: pl, topic: pl.newTally(), inRack: make([]int, pl.racks)}
-	pl.count(&x.topic, topic)
+	pl.count(&x.topic, topic, 1)
 	for _, b := range pl.brokers {
 		x.start = append(x.start, int(metadata.HashShard(topic.TP(topic.Count()), b.ShardCount())))
 	}

@@ -1,5 +1,7 @@
 package placement
 
+import "slices"
+
 // shard identifies one shard of one broker.
 type shard struct {
 	broker int   // an index in Placer.brokers
@@ -23,6 +25,21 @@ func (c *count) successorsOn(broker int) int32 {
 
 // tally counts the replicas of some partitions.
 type tally struct{ brokers, shards []count }
+
+// rotated returns a copy of t in which first, the shard 0 of a broker, and that broker have the index 0.
+func (t *tally) rotated(first shard) tally {
+	r := tally{rotated(t.brokers, first.broker), rotated(t.shards, first.index)}
+	for _, counts := range [2][]count{r.brokers, r.shards} {
+		for i := range counts {
+			if c := &counts[i]; c.successors != nil {
+				c.successors = rotated(c.successors, first.broker)
+			}
+		}
+	}
+	return r
+}
+
+func rotated[T any](s []T, first int) []T { return slices.Concat(s[first:], s[:first]) }
 
 // addLeader counts n more partitions that s leads. n may be negative.
 func (t *tally) addLeader(s shard, n int32) {
