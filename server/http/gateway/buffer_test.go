@@ -1,12 +1,23 @@
 package gateway
 
-import "testing"
+import (
+	"net/http/httptest"
+	"testing"
+)
 
-func TestTakeBuffer_HasRoomForAnySize(t *testing.T) {
-	for _, size := range []int{0, 1, 3, 4, 5} {
-		GiveBuffer(make([]byte, 1, 3))
-		if b := TakeBuffer(size); len(b) != 0 || cap(b) < size {
-			t.Errorf("size %d: got a length of %d and a capacity of %d", size, len(b), cap(b))
+func TestReserveBuffer_ChargesForTheWholeBuffer(t *testing.T) {
+	g := New(openBroker{}, Options{Bytes: 1 << 30})
+	r := &Request{Request: httptest.NewRequest("GET", "/", nil), gateway: g}
+	for size := 0; size <= MaxBodyBytes; size += 1 + size/9 {
+		GiveBuffer(make([]byte, size, size+size/2))
+		b, release, err := r.ReserveBuffer(size)
+		if err != nil {
+			t.Fatal(err)
 		}
+		reserved := int(g.bufferedBytes.used())
+		if len(b) != 0 || cap(b) < size || cap(b) != reserved || reserved > max(8, size+size/4) {
+			t.Errorf("size %d: length %d, capacity %d, reserved %d", size, len(b), cap(b), reserved)
+		}
+		release()
 	}
 }

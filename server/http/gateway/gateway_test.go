@@ -73,7 +73,7 @@ func TestGateway_EndsStreamWhenTokenExpires(t *testing.T) {
 func TestReadBody_ReservesMemoryAsDataArrives(t *testing.T) {
 	g := New(openBroker{}, Options{Bytes: 1 << 30})
 	for _, declared := range []int64{-1, MaxBodyBytes} {
-		for _, size := range []int{1, 32 << 10, 300_000, MaxBodyBytes, MaxBodyBytes + 1} {
+		for _, size := range []int{1, 32 << 10, 300_000, 4_200_000, MaxBodyBytes, MaxBodyBytes + 1} {
 			sent := strings.Repeat("abc", size/3+1)[:size]
 			r := &Request{
 				Request: httptest.NewRequest("POST", "/", strings.NewReader(sent)), gateway: g,
@@ -83,7 +83,7 @@ func TestReadBody_ReservesMemoryAsDataArrives(t *testing.T) {
 			body, err := r.ReadBody()
 			reserved := int(g.bufferedBytes.used())
 			if (err != nil) != (size > MaxBodyBytes) || err == nil && string(body) != sent ||
-				reserved < size || reserved > max(32<<10, 8*size) {
+				reserved < max(size, cap(body)) || reserved > max(32<<10, 8*size) {
 				t.Errorf("%d of %d bytes: read %d, reserved %d, error %v", size, declared, len(body), reserved, err)
 			}
 			r.release()

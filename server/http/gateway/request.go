@@ -118,21 +118,17 @@ func (r *Request) ReadBody() ([]byte, error) {
 	defer r.gateway.uploads.remove(r)
 	const firstBuffer, growth = 32 << 10, 8
 	var body []byte
-	var capacity int64
 	for release := func() {}; ; {
-		if int64(len(body)) == capacity {
-			capacity = min(size+1, int64(max(firstBuffer, growth*len(body))))
-			release()
-			var err error
-			release, err = r.Reserve(capacity)
+		if len(body) == cap(body) {
+			larger, releaseLarger, err := r.ReserveBuffer(min(int(size)+1, max(firstBuffer, growth*len(body))))
 			if err != nil {
 				return nil, err
 			}
-			larger := append(TakeBuffer(int(capacity)), body...)
-			GiveBuffer(body)
-			body = larger
+			body = append(larger, body...)
+			release()
+			release = releaseLarger
 		}
-		n, err := r.Body.Read(body[len(body):capacity])
+		n, err := r.Body.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
 		switch {
 		case r.revoked.Load(): // Otherwise a body that is held back could still be written.
@@ -169,6 +165,12 @@ func (r *Request) ReadJSON(v any) error {
 	if err != nil {
 		return err
 	}
+	return r.DecodeJSON(body, v)
+}
+
+// DecodeJSON is ReadJSON for the result of ReadBody, which it gives to the pool. The memory of that stays reserved, for
+// what the handler makes of v.
+func (r *Request) DecodeJSON(body []byte, v any) (err error) {
 	defer GiveBuffer(body)
 	commas := bytes.Count(body, []byte{','}) // at least one for each further value
 	if _, err := r.Reserve(jsonValueBytes * int64(min(commas, maxJSONValues))); err != nil {

@@ -15,7 +15,7 @@ import (
 // outgoingMemory estimates the bytes that r takes in a response. An empty header has only two bytes in the log.
 func outgoingMemory(r logs.Record) int {
 	const perMessage, perHeader = 256, 128
-	return len(r.Encoded) + perMessage + perHeader*r.HeaderCount
+	return base64.StdEncoding.EncodedLen(len(r.Encoded)) + perMessage + perHeader*r.HeaderCount
 }
 
 // appendMessage appends the JSON of a message that was read. It has key_base64 and header_list only if key and headers

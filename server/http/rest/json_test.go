@@ -19,6 +19,7 @@ import (
 func scanAgrees(t rapid.TB, body []byte) (accepted bool) {
 	got, want := publication{Acks: "all"}, publication{Acks: "all"}
 	scratch := bytes.Clone(body)
+	got.decoded = make([]byte, 0, len(body)+1)
 	accepted = got.Scan(scratch)
 	clear(scratch)
 	if accepted {

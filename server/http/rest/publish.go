@@ -26,7 +26,7 @@ type publication struct {
 	Acks     string      `json:"acks"`
 	Producer *producer   `json:"producer"`
 
-	decoded []byte // from gateway.TakeBuffer, or nil; Messages may point into it
+	decoded []byte // an empty buffer for Scan, with more room than the body has bytes; Messages may point into it
 	count   int    // of Messages, which are dropped once they are in batches
 	topic   *logs.Topic
 	batches map[int32]*batch
@@ -95,9 +95,18 @@ func (p *publication) expectsRejection(r *gateway.Request) bool {
 	return p.topic.Internal
 }
 
-func (p *publication) prepare(r *gateway.Request) (err error) {
-	defer func() { gateway.GiveBuffer(p.decoded) }()
-	switch err := r.ReadJSON(p); {
+func (p *publication) prepare(r *gateway.Request) error {
+	body, err := r.ReadBody()
+	if err != nil {
+		return err
+	}
+	decoded, release, err := r.ReserveBuffer(len(body) + 1)
+	if err != nil {
+		return err
+	}
+	defer release()
+	p.decoded = decoded
+	switch err := r.DecodeJSON(body, p); {
 	case err != nil:
 		return err
 	case len(p.Messages) == 0:
@@ -129,7 +138,7 @@ func (p *publication) prepare(r *gateway.Request) (err error) {
 		}
 		b.data = builder.Build()
 	}
-	p.count, p.Messages = len(p.Messages), nil
+	p.count, p.Messages, p.decoded = len(p.Messages), nil, nil
 	return nil
 }
 
@@ -203,7 +212,7 @@ func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 		resp.SetRetryAfter(w)
 		return gateway.WriteJSON(w, resp.Status, resp)
 	}
-	const placementBytes = 48 // an estimate
+	const placementBytes = 48 // an estimate, which is less than DecodeJSON has reserved for each message
 	body := appendPlacements(append(gateway.TakeBuffer(placementBytes*p.count), `{"offsets":`...), resp.Offsets)
 	if p.Producer != nil {
 		token, err := p.Producer.MarshalText()

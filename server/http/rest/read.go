@@ -90,7 +90,7 @@ func (rd *reader) next(until time.Time, encode func([]byte, logs.Record) []byte)
 				return false
 			}
 			if count == 0 {
-				out = gateway.TakeBuffer(2 * min(rd.Fetched-fetched, limit))
+				out = gateway.TakeBuffer(min(2*(rd.Fetched-fetched), 2*limit, memoryLimit))
 			}
 			out, count, size = encode(out, record), count+1, size+len(record.Encoded)
 			memory += outgoingMemory(record)
@@ -103,7 +103,7 @@ func (rd *reader) next(until time.Time, encode func([]byte, logs.Record) []byte)
 			rd.offsetAt(logs.Earliest), rd.offsetAt(logs.Latest))
 	}
 	if err == nil {
-		rd.release, err = r.Reserve(int64(memory))
+		rd.release, err = r.Reserve(int64(max(memory, cap(out))))
 	}
 	return out, err
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/segmentio/asm/base64"
-
-	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
 var (
@@ -19,7 +17,7 @@ var (
 
 // Scan implements gateway.Scanner. It accepts all valid bodies but a few unusual ones, such as those with -0.
 func (p *publication) Scan(body []byte) bool {
-	s := scanner{rest: body, decoded: gateway.TakeBuffer(len(body) + 1)}
+	s := scanner{rest: body, decoded: p.decoded}
 	found := publication{Acks: p.Acks}
 	var seen uint
 	for more := s.open('{', '}'); more; more = s.next('}') {
@@ -40,10 +38,9 @@ func (p *publication) Scan(body []byte) bool {
 	}
 	s.skipSpace()
 	if s.failed || len(s.rest) > 0 {
-		gateway.GiveBuffer(s.decoded)
 		return false
 	}
-	p.Messages, p.Acks, p.Producer, p.decoded = found.Messages, found.Acks, found.Producer, s.decoded
+	p.Messages, p.Acks, p.Producer = found.Messages, found.Acks, found.Producer
 	return true
 }
 
