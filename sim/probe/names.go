@@ -431,6 +431,7 @@ var Names = []string{
 	"store/chunk-index-retried",
 	"store/chunk-orphaned",
 	"store/chunk-recycled",
+	"store/chunks-copied-on-idle-disk",
 	"store/chunks-removed",
 	"store/chunks-retained",
 	"store/chunks-too-sparse",
