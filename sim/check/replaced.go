@@ -30,7 +30,10 @@ type replacedChecker struct {
 }
 
 // cutOff is a time in which a broker has no contact with any other, because of the network or a pause.
-type cutOff struct{ since, until event.Time }
+type cutOff struct {
+	since, until  event.Time
+	isolatedUntil event.Time // the part of until that is due to the network
+}
 
 // with returns the latest cut after i has begun at now.
 func (c cutOff) with(i cluster.Interruption, now event.Time) cutOff {
@@ -38,11 +41,20 @@ func (c cutOff) with(i cluster.Interruption, now event.Time) cutOff {
 	case i.Restart || i.Partial:
 		return c
 	case now >= c.until:
-		return cutOff{since: now, until: now + i.For}
+		c.since = now
 	case i.Paused:
 		c.since += i.For // A broker cannot count the time for which it does not run.
 	}
 	c.until = max(c.until, now+i.For)
+	if !i.Paused {
+		c.isolatedUntil = max(c.isolatedUntil, now+i.For)
+	}
+	return c
+}
+
+// booted returns the cut after a new process has started at now. A pause has ended with the old one.
+func (c cutOff) booted(now event.Time) cutOff {
+	c.until = max(min(c.until, now), c.isolatedUntil)
 	return c
 }
 
@@ -77,7 +89,7 @@ func attachReplacedLeaders(r *run) cluster.Hooks {
 	}
 	return cluster.Hooks{
 		OnBoot: func(cl *cluster.Cluster, node int) {
-			c.requests[node] = nil
+			c.requests[node], c.cuts[node] = nil, c.cuts[node].booted(cl.Now())
 			c.noteQuorum(cl, node)
 		},
 		OnInterrupted: func(cl *cluster.Cluster, node int, i cluster.Interruption) {
