@@ -87,6 +87,18 @@ func (x *journalEntry) assemble(blocks []byte) {
 
 // classifyDirectEntries decides what becomes of each direct entry, and which of its blocks must stay as they are.
 func (r *recovery) classifyDirectEntries(out *event.Buf) {
+	// A write that may have been in flight at the crash explains a mismatch, but neither a read error nor a missing
+	// file, which was durable beforehand (WAL1).
+	isTorn := func(x journalEntry) bool {
+		return x.direct != nil && x.direct.err != nil && x.seq >= r.recovered.Durable &&
+			!errors.Is(x.direct.err, errDirectMissing) && !errors.As(x.direct.err, new(readError))
+	}
+	// No frame from the first torn one on was acknowledged, or can be proven. A missing file is no loss there, and the
+	// next recovery would find a mismatch instead once this one has created the file.
+	tornFrom := uint64(math.MaxUint64)
+	if i := slices.IndexFunc(r.entries, isTorn); i >= 0 {
+		tornFrom = r.entries[i].seq
+	}
 	truncatedTo := map[event.TP]int64{} // by the entries that follow entry i
 	for i := len(r.entries) - 1; i >= 0; i-- {
 		x, later := &r.entries[i], r.entries[i+1:]
@@ -102,9 +114,7 @@ func (r *recovery) classifyDirectEntries(out *event.Buf) {
 		case a == nil:
 		case a.err == nil:
 			a.keepBelow(cut)
-		case x.seq >= r.recovered.Durable && !errors.Is(a.err, errDirectMissing) && !errors.As(a.err, new(readError)):
-			// The write may have been in flight at the crash. That explains neither a read error nor a missing file,
-			// which was durable beforehand (WAL1).
+		case isTorn(*x), x.seq >= tornFrom && errors.Is(a.err, errDirectMissing):
 			out.Hit("store/direct-torn")
 			r.recovered.Torn = true
 			x.discardTorn(later)
