@@ -15,3 +15,12 @@ func TestConnect_ShowsTheExampleFiles(t *testing.T) {
 		}
 	}
 }
+
+// A copy in a user's module must run its tests without this repository's variables.
+func TestTutorials_SkipNothing(t *testing.T) {
+	for _, name := range []string{"sim/world/example", "sim/world/failover", "core/replica/failover"} {
+		if strings.Contains(read(t, "../"+name+"_test.go"), "testsize.") {
+			t.Errorf("%s_test.go depends on TEST_SIZE, but testing/applications.md tells users to copy it", name)
+		}
+	}
+}

@@ -7,7 +7,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
@@ -15,7 +14,6 @@ import (
 
 // The onceInOrder invariant holds under random faults. docs/testing/applications.md uses this file as a tutorial.
 func TestFailover_KeepsWhatWasAcknowledged(t *testing.T) {
-	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	fired, stale := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		r := failover(t)
