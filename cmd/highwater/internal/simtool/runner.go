@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -94,7 +95,11 @@ func (r *runner) arguments() (text string) {
 // loadPlan reads a plan file, or the shrunk plan of a bundle. For a bundle, r adopts each recorded limit that no flag
 // sets. Its errors are usage errors.
 func (r *runner) loadPlan(name string) (*fault.Plan, error) {
-	if info, err := os.Stat(name); err != nil || !info.IsDir() {
+	info, err := os.Stat(name)
+	if _, notSeed := strconv.ParseUint(name, 10, 64); err != nil && notSeed == nil {
+		return nil, cli.Usagef("%s is no plan file or bundle: to repeat that seed, use sim run --seed %[1]s", name)
+	}
+	if err != nil || !info.IsDir() {
 		return readPlan(name)
 	}
 	m, err := verifyBundle(name)

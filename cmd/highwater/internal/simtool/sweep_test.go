@@ -283,6 +283,7 @@ func TestBadInput_Exits2(t *testing.T) {
 		"sweep --shard 5/4":                "1 <= I <= N",
 		"sweep --seeds 3,,4":               "neither a seed",
 		"sweep --seeds random --shard 1/2": "random:1000@KEY",
+		"replay 12345":                     "use sim run --seed 12345",
 		"replay misspelled":                `operation 1: unknown producer operation "prodce"`,
 		"shrink torn":                      "line 2",
 		"replay rejected":                  "broker configuration",
