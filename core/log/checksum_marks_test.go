@@ -107,7 +107,8 @@ func TestIndex_StaysEvenIfEachRestartAppendsOneBatch(t *testing.T) {
 		for range 40 {
 			saved := l.Active().Index
 			var err error
-			if l, _, err = Decode(settings, l.AppendTo(nil)); err != nil {
+			l, _, err = Decode(settings, l.AppendTo(nil))
+			if err != nil {
 				t.Fatal(err)
 			}
 			l.Append(header(l.End(), l.End()+1, size, 0, -1))

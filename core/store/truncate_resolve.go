@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -188,7 +187,7 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 	r.read(from, r.pos, func(data []byte, err error, out *event.Buf) {
 		partial := make([]byte, r.pos-from)
 		if copy(partial, data) < len(partial) {
-			r.markDamaged(cmp.Or(err, io.ErrUnexpectedEOF))
+			r.markDamaged(cmp.Or(err, errors.New("the file ends early")))
 		}
 		r.applySize(partial, out)
 	}, out)
