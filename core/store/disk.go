@@ -62,8 +62,8 @@ func (d *diskIO) requireSuccess(what string, file event.File, retry, then func(*
 	}
 }
 
-// attempt registers an operation that is not retried: on a full disk it calls onFull instead of then. size is the length
-// of a write, and otherwise 0.
+// attempt registers an operation that is not retried: on a full disk it calls onFull instead of then. size is the
+// length of a write, and otherwise 0.
 func (d *diskIO) attempt(what string, file event.File, size int64, onFull, then func(*event.Buf)) event.IOID {
 	return d.register(func(ev *event.Event, out *event.Buf) {
 		if ev.Status == event.StatusNoSpace && d.state != ReadOnly {

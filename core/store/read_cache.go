@@ -21,8 +21,8 @@ type readCache struct {
 	*env
 
 	chunks *chunkcache.Cache // takes its memory from the same limit
-	// Each list is in order of last use. A span from the disk is unread until a reader uses it, and is evicted after the
-	// others, because its scan would load it again with every read.
+	// Each list is in order of last use. A span from the disk is unread until a reader uses it, and is evicted after
+	// the others, because its scan would load it again with every read.
 	written, unread, used lruList[*span]
 	dropped               []*event.Buffer // of removed spans, for evict to release
 	stats                 CacheStats
