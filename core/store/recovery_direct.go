@@ -93,8 +93,8 @@ func (r *recovery) classifyDirectEntries(out *event.Buf) {
 		return x.direct != nil && x.direct.err != nil && x.seq >= r.recovered.Durable &&
 			!errors.Is(x.direct.err, errDirectMissing) && !errors.As(x.direct.err, new(readError))
 	}
-	// No frame from the first torn one on was acknowledged, or can be proven. A missing file is no loss there, and the
-	// next recovery would find a mismatch instead once this one has created the file.
+	// The frames from the first torn one on count as unacknowledged, as after a torn journal frame, and cannot be
+	// proven. A missing file is no loss there. Once this recovery has created it, the next would find a mismatch.
 	tornFrom := uint64(math.MaxUint64)
 	if i := slices.IndexFunc(r.entries, isTorn); i >= 0 {
 		tornFrom = r.entries[i].seq
