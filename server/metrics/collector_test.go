@@ -167,6 +167,7 @@ func TestExposition_Values(t *testing.T) {
 const referencePreface = `# Metrics
 
 These are the metrics of a broker. [Monitoring](../operating/monitoring.md#metrics) explains how to read them.
+Only the active controller has those about self-healing and degraded brokers.
 Regenerate this page with ` + "`go test ./server/metrics -update`" + `.
 
 | Metric | Labels | Type | Description |

@@ -87,7 +87,8 @@ var (
 	controllerKnown = metric("controller_known",
 		"1 if this broker knows of an active controller. Metadata cannot change without one.")
 	peerRequestsCompleted = metric("peer_requests_completed_total",
-		"Completed requests from this broker to other brokers.", "outcome")
+		"Completed requests to other brokers: ok, unsent (no connection), or lost (it may have been delivered).",
+		"outcome")
 )
 
 // Log metrics.
@@ -174,7 +175,8 @@ var (
 // Disk metrics.
 var (
 	flushSeconds = metric("flush_duration_seconds",
-		"Seconds from submitting a durable write until the event loop saw its completion.", "target")
+		"Seconds from submitting a durable write until the event loop saw it complete. Large batches go to a segment.",
+		"target")
 	journalOccupied = metric("journal_occupied_bytes",
 		"Bytes of the journal, and of segment writes it references, retained until a checkpoint.", "store")
 	journalCapacity = metric("journal_capacity_bytes", "Total size of the journal in bytes.", "store")

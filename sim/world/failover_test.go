@@ -70,7 +70,7 @@ func aFault(t *rapid.T) fault.Fault {
 	return f
 }
 
-// savePlan writes the plan to a file and returns the command that replays it. Rapid runs the smallest failing case
+// savePlan writes the plan to a file and returns the command that explains it. Rapid runs the smallest failing case
 // last, so that is the plan left in the file.
 func savePlan(t *rapid.T, plan *fault.Plan) (hint string) {
 	name := filepath.Join(os.TempDir(), "failover.plan")
@@ -82,5 +82,5 @@ func savePlan(t *rapid.T, plan *fault.Plan) (hint string) {
 		t.Fatal(err)
 	}
 	_ = f.Close()
-	return "highwater sim replay " + name + " --trace -"
+	return "highwater sim report " + name
 }
