@@ -71,3 +71,39 @@ func TestRewrite_KeepsUnwrittenBatchesOfEarlierSegments(t *testing.T) {
 		t.Errorf("the second segment was replaced with %d bytes of the first written, want %d", f.Written(), f.Size())
 	}
 }
+
+// Lost batches leave no segment, so a truncation to the first of them ends the log with the segment before.
+func TestRewrite_CompactedSegmentGetsNoAppendsAfterATruncationToItsEnd(t *testing.T) {
+	for _, checkpoint := range []bool{false, true} {
+		w, tp := newFilledWorld(t, 1, 200), testTP(0)
+		p, rw, kept := w.store.Get(tp), w.store.Rewriter(), w.model()[tp].batches[0]
+		rw.Roll(p, &w.out)
+		rw.Begin(p, 0)
+		rw.Add(kept)
+		state := log.Compaction{Compaction: event.Compaction{Rewritten: kept.NextOffset()}}
+		w.runWhile("compacting", func() bool { return rw.Commit(state, true, &w.out) != RewriteDone })
+		w.checkpoint()
+		w.appendAndFlush(200)
+		w.drainAndKill()
+		if !w.flip(event.FileChunk, w.model()[tp].batches[1], 100) || w.reopen() != Ready {
+			t.Fatalf("the batch is not in the journal, or the store is %v", w.store.State())
+		}
+		if d := w.store.Get(tp).Damaged(); len(d) != 1 || d[0].From != kept.NextOffset() {
+			t.Fatalf("got the damage %+v, want it to start at offset %d", d, kept.NextOffset())
+		}
+
+		w.do(op{kind: "truncate", tp: tp, to: kept.NextOffset()})
+		w.appendAndFlush(200)
+		if checkpoint {
+			w.checkpoint()
+		}
+		w.drainAndKill()
+		if state := w.reopen(); state != Ready {
+			t.Fatalf("the store is %v: %s", state, w.store.Refusal().Text)
+		}
+		w.verify()
+		if g := w.store.Get(tp).Log().Segments()[0]; g.Revision == 0 || g.End != kept.NextOffset() {
+			t.Errorf("the first segment is %+v, want a compacted one that ends at offset %d", g, kept.NextOffset())
+		}
+	}
+}

@@ -57,7 +57,8 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	s.writer.applyTruncate(p, to, size, seq, out)
 	f := p.active()
 	endsInHole := f.Size() <= f.Ranges().End() // only sealing extends the file to its size then
-	if f.Size() > 0 && (f.Size() < f.Submitted() || endsInHole || to == p.log.Start()) || f.Unresolved() {
+	compacted := f.revision > 0                // it is kept whole if lost batches follow it
+	if f.Size() > 0 && (f.Size() < f.Submitted() || endsInHole || compacted || to == p.log.Start()) || f.Unresolved() {
 		roll, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
 		s.writer.applyRoll(p, roll, out)
 	}
