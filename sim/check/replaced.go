@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/quorum"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -142,29 +144,40 @@ func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Eve
 
 // noteQuorum updates noQuorumAt. The node booting, unless that is -1, has been stopped until now.
 func (c *replacedChecker) noteQuorum(cl *cluster.Cluster, booting int) {
-	stopped := countStopped(cl)
-	if booting >= 0 && cl.Status(booting).Listening {
-		stopped++
-	}
-	if stopsQuorum(cl, stopped) && cl.NodeCount()-stopped >= quorum.Majority(cl.NodeCount()) {
-		c.noQuorumAt = cl.Now()
-	}
-}
-
-func countStopped(cl *cluster.Cluster) (n int) {
+	var running []event.NodeID
 	for node := range cl.NodeCount() {
-		if !cl.Status(node).Listening {
-			n++
+		if node != booting && cl.Status(node).Listening {
+			running = append(running, event.NodeID(node))
 		}
 	}
-	return n
+	if len(running) < quorum.Majority(cl.NodeCount()) {
+		return
+	}
+	for _, node := range running {
+		if !cl.Status(int(node)).Ready {
+			continue
+		}
+		log, _ := cl.Broker(int(node)).Quorum()
+		votes := 0
+		for _, v := range log.Voters() {
+			if slices.Contains(running, v.Node) {
+				votes++
+			}
+		}
+		if votes < quorum.Majority(len(log.Voters())) {
+			c.noQuorumAt = cl.Now()
+		}
+	}
 }
 
 // lacksMajority reports whether too few brokers run for any quorum. The last ones then serve the ends that they know.
-func lacksMajority(cl *cluster.Cluster) bool { return stopsQuorum(cl, countStopped(cl)) }
-
-// stopsQuorum reports whether that many stopped brokers can leave the voters without a majority.
-func stopsQuorum(cl *cluster.Cluster, stopped int) bool {
+func lacksMajority(cl *cluster.Cluster) bool {
+	stopped := 0
+	for node := range cl.NodeCount() {
+		if !cl.Status(node).Listening {
+			stopped++
+		}
+	}
 	voters := cl.NodeCount()
 	for node := range cl.NodeCount() {
 		if cl.Status(node).Ready {
