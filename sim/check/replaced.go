@@ -134,7 +134,8 @@ func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Eve
 		return
 	}
 	p := cl.Ledger().Partition(topic.TP(number))
-	a := arrival{partition: p, committed: p.BranchAt(p.LeaderEpoch).Committed.End(), noQuorum: lacksMajority(cl)}
+	a := arrival{partition: p, committed: p.BranchAt(p.LeaderEpoch).Committed.End()}
+	a.noQuorum = lacksQuorum(cl, runningNodes(cl))
 	c.noteQuorum(cl, -1)
 	if at, replaced := c.replacedAt[leaderEpoch{p.TP, p.On(event.NodeID(node)).Epoch}]; replaced {
 		a.cutOffFor = cl.Now() - max(c.cuts[node].began(at), c.noQuorumAt)
@@ -144,18 +145,27 @@ func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Eve
 
 // noteQuorum updates noQuorumAt. The node booting, unless that is -1, has been stopped until now.
 func (c *replacedChecker) noteQuorum(cl *cluster.Cluster, booting int) {
-	var running []event.NodeID
+	running := slices.DeleteFunc(runningNodes(cl), func(node event.NodeID) bool { return int(node) == booting })
+	if len(running) >= quorum.Majority(cl.NodeCount()) && lacksQuorum(cl, running) {
+		c.noQuorumAt = cl.Now()
+	}
+}
+
+func runningNodes(cl *cluster.Cluster) (running []event.NodeID) {
 	for node := range cl.NodeCount() {
-		if node != booting && cl.Status(node).Listening {
+		if cl.Status(node).Listening {
 			running = append(running, event.NodeID(node))
 		}
 	}
-	if len(running) < quorum.Majority(cl.NodeCount()) {
-		return
-	}
-	for _, node := range running {
+	return running
+}
+
+// lacksQuorum reports whether the running brokers include no majority of the voters that one of them knows. Leaders
+// then serve the ends that they know.
+func lacksQuorum(cl *cluster.Cluster, running []event.NodeID) bool {
+	return slices.ContainsFunc(running, func(node event.NodeID) bool {
 		if !cl.Status(int(node)).Ready {
-			continue
+			return false
 		}
 		log, _ := cl.Broker(int(node)).Quorum()
 		votes := 0
@@ -164,28 +174,8 @@ func (c *replacedChecker) noteQuorum(cl *cluster.Cluster, booting int) {
 				votes++
 			}
 		}
-		if votes < quorum.Majority(len(log.Voters())) {
-			c.noQuorumAt = cl.Now()
-		}
-	}
-}
-
-// lacksMajority reports whether too few brokers run for any quorum. The last ones then serve the ends that they know.
-func lacksMajority(cl *cluster.Cluster) bool {
-	stopped := 0
-	for node := range cl.NodeCount() {
-		if !cl.Status(node).Listening {
-			stopped++
-		}
-	}
-	voters := cl.NodeCount()
-	for node := range cl.NodeCount() {
-		if cl.Status(node).Ready {
-			log, _ := cl.Broker(node).Quorum()
-			voters = min(voters, len(log.Voters()))
-		}
-	}
-	return voters-stopped < quorum.Majority(voters)
+		return votes < quorum.Majority(len(log.Voters()))
+	})
 }
 
 func (c *replacedChecker) onReply(cl *cluster.Cluster, node int, id event.RequestID, _, reply event.Body) {
@@ -197,7 +187,7 @@ func (c *replacedChecker) onReply(cl *cluster.Cluster, node int, id event.Reques
 	switch reply := reply.(type) {
 	case *event.ListOffsetsReply:
 		got := &reply.Partitions[0]
-		if got.Code == event.CodeNone && got.Offset < a.committed && !a.noQuorum && !lacksMajority(cl) {
+		if got.Code == event.CodeNone && got.Offset < a.committed && !a.noQuorum && !lacksQuorum(cl, runningNodes(cl)) {
 			cl.Failf(property.AppendOrder, "%s: broker %d reports the latest offset %d, but the records below %d were "+
 				"committed before the request", a.partition, node, got.Offset, a.committed)
 		}
