@@ -26,7 +26,7 @@ func TestBulk(t *testing.T) {
 		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 15*second)},
 		{"consumers-at-the-end", testsize.CI, setup{}, fanOut},
 		{"turned-off", testsize.CI, setup{}, turnedOff},
-		{"equal-bytes", testsize.Short, setup{shards: 12}, equalBytes},
+		{"equal-bytes", testsize.CI, setup{shards: 12}, equalBytes},
 		{"told-half", testsize.CI, halfTold, toldHalf},
 		{"told-twice", testsize.CI, setup{told: 200}, toldTwice},
 		{"twelve-shards", testsize.CI, setup{shards: 12}, beside(wideHistory, 80*mB, 30*second)},

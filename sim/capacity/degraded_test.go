@@ -16,7 +16,7 @@ import (
 func TestDegraded(t *testing.T) {
 	runScenarios(t, []scenario{
 		{"mtu-black-hole", testsize.Short, setup{}, blackHole},
-		{"slow-follower-sets-the-pace", testsize.Short, setup{}, slowFollower},
+		{"slow-follower-sets-the-pace", testsize.CI, setup{}, slowFollower},
 		{"slow-leader-keeps-leading", testsize.Short, setup{}, degraded(func(c *testCluster) { c.slowDown(c.a) })},
 		{"stalled-disk-stops-heartbeats", testsize.Short, setup{brokers: 4, twoDisks: true}, stalledDisk},
 		{"pausing-broker-regains-leadership", testsize.Short, setup{}, recurringPause},

@@ -24,7 +24,7 @@ type demotionCase struct {
 }
 
 var demotionCases = []demotionCase{
-	{"slow-link", testsize.Short, setup{}, func(c *testCluster, victim int) {
+	{"slow-link", testsize.CI, setup{}, func(c *testCluster, victim int) {
 		c.slowDown(victim)
 		c.measure("fault", 30*second)
 	}, true},

@@ -129,6 +129,7 @@ func TestPlans_ReachTheirBugs(t *testing.T) {
 
 // A probe that an idle broker hits says nothing about a bug.
 func TestPlans_IdleRunsMissTheWitness(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates the cluster of each plan")
 	for name, p := range readPlans(t, "bugs") {
 		idle := &fault.Plan{Header: p.Header}
 		r := world.Run(idle, world.Options{Probes: true, NoCheckers: true, Scenarios: operator.For(idle)})

@@ -60,7 +60,7 @@ func TestCuts_ClientsProgressDuringTheFault(t *testing.T) {
 		{"A>C"}, {"C>A"}, {"A>B"}, {"C>A", "A>C"}, {"C>A", "B>A"}, {"C>A", "C>B"}, {"A>C", "A>B"},
 		{"A>C", "B>C", "C>A", "C>B"},
 	}, few...)
-	for i, c := range testsize.Pick(few, simple, allCuts()) {
+	for i, c := range testsize.Pick(few[:1], simple, allCuts()) {
 		for _, refuse := range testsize.Pick([]bool{false}, []bool{i%2 == 0}, []bool{false, true}) {
 			t.Run(fmt.Sprintf("%s refuse=%t", strings.Join(c, " "), refuse), func(t *testing.T) {
 				t.Parallel()

@@ -32,6 +32,7 @@ func seedCount(n uint64) uint64 { return cmp.Or(*seedsFlag, testsize.Pick((n+2)/
 
 // A plan has the same digest when it is rerun, run with other GC settings, traced, or serialized and read back.
 func TestRun_IsDeterministic(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs each plan five times")
 	for seed := range seedCount(6) {
 		p := plan(t, seed, []string{"", "quorum"}[seed%2])
 		want := Run(p, Options{}).Digest

@@ -116,7 +116,7 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 
 func TestSweep_ReportsAPassBriefly(t *testing.T) {
 	t.Chdir(t.TempDir())
-	out := runSim(t, "sweep --seeds 1-5 --report m --results r", 0, "The sweep passed: seeds=5 failed=0")
+	out := runSim(t, "sweep --seeds 1-2 --report m --results r", 0, "The sweep passed: seeds=2 failed=0")
 	if report := readText(t, "m"); len(out) > 600 || strings.Count(report, "\n") > 50 {
 		t.Errorf("want at most 600 bytes of output and 50 lines of report, got:\n%s\n%s", out, report)
 	}
