@@ -42,14 +42,14 @@ func (p *Progress) Step() {
 	if p.terminal {
 		if now.Sub(p.at) > 200*time.Millisecond {
 			p.at = now
-			Linef(p.w, "\r\x1b[K%d of %d (%d%%), %.0f/s\x1b[1A",
+			Linef(p.w, "\r\x1b[K%d of %d (%d%%), %.1f/s\x1b[1A",
 				p.done, p.total, 100*p.done/p.total, float64(p.done)/now.Sub(p.began).Seconds())
 		}
 		return
 	}
 	if tenth := 10 * p.done / p.total; tenth > p.shown && p.total >= 100 {
 		p.shown = tenth
-		Linef(p.w, "%d of %d (%d%%), %.0f/s",
+		Linef(p.w, "%d of %d (%d%%), %.1f/s",
 			p.done, p.total, 100*p.done/p.total, float64(p.done)/now.Sub(p.began).Seconds())
 	}
 }
