@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -12,6 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server"
+	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/files/logdirs"
 	"github.com/highwater-log/highwater/server/internal/embedded"
 )
 
@@ -61,4 +66,62 @@ func TestReopen_AcceptsOnlyTheSameStores(t *testing.T) {
 			wantValues(t, b, "a")
 		})
 	}
+}
+
+// A broker that finds no quorum for a new metadata store restarts itself, and returns to the one that it has set aside.
+func TestReopen_AcceptsAStoreWhoseFormatWasRepeated(t *testing.T) {
+	testsize.Require(t, testsize.CI, "waits until the broker gives up on its quorum")
+	configs := cluster(t)
+	var brokers []*server.Broker
+	for _, c := range configs {
+		brokers = append(brokers, embedded.Launch(t, c))
+	}
+	for _, b := range brokers {
+		must(t, b.WaitReady(embedded.Context(t)))
+	}
+	for _, b := range brokers {
+		_ = b.Stop(embedded.Context(t)) // The last ones have no quorum.
+	}
+
+	// A crash has ended the format of the new store after its identity file.
+	c := configs[0]
+	home := filepath.Join(c.Properties["log.dirs"], "home")
+	identity, err := os.ReadFile(filepath.Join(home, "topics", "identity"))
+	must(t, errors.Join(err, os.Rename(home, home+".discarded"), os.MkdirAll(filepath.Join(home, "topics"), 0o700),
+		os.WriteFile(filepath.Join(home, "topics", "identity"), identity, 0o600)))
+
+	restarted, end := context.WithCancelCause(embedded.Context(t))
+	defer end(nil)
+	c.Logger, c.LogOutput = nil, io.MultiWriter(
+		awaitLine{"no longer holds the store", func() { end(errors.New("the broker refuses its own store")) }},
+		awaitLine{"returning to the copy", func() { end(nil) }})
+	embedded.Launch(t, c)
+	<-restarted.Done()
+	wantError(t, context.Cause(restarted), context.Canceled)
+}
+
+// The broker may restart again before it has registered the store that replaces a lost one.
+func TestReopen_AcceptsTheSuccessorOfALostStore(t *testing.T) {
+	var dirs []string
+	for range 2 {
+		c := embedded.Config(t, map[string]string{"num.shards": "1"})
+		must(t, embedded.Start(t, c).Stop(embedded.Context(t)))
+		dirs = append(dirs, c.Properties["log.dirs"])
+	}
+	cfg := logdirs.Config{
+		Paths: dirs[:1], Member: true, Known: logdirs.KnownStores{}, Log: slog.New(slog.DiscardHandler),
+	}
+	open := func() {
+		t.Helper()
+		s, err := logdirs.Open(cfg)
+		must(t, err)
+		must(t, s.Place(1))
+		s.RememberStores(files.ReadStoreID)
+		must(t, s.Close())
+	}
+	open()
+	must(t, os.RemoveAll(filepath.Join(dirs[0], "home")))
+	open()
+	must(t, os.Rename(filepath.Join(dirs[1], "home"), filepath.Join(dirs[0], "home")))
+	open()
 }

@@ -44,6 +44,17 @@ func ReadStoreIDs(root string, m event.Machine) ([]event.UUID, error) {
 	return store.Examine(f).Directories, r.err
 }
 
+// ReadStoreID returns the ID in the hard state of m's store, or zero. The identity file alone may be left from an
+// interrupted format, which the next one repeats with another ID.
+func ReadStoreID(root string, m event.Machine) event.UUID {
+	r, f := storeReader{root: root}, &store.Files{Machine: m}
+	f.Hard, _ = r.file(event.File{Kind: event.FileHardState, Store: m}) // Recovery reports an error.
+	if ids := store.Examine(f).Directories; len(ids) > 0 {
+		return ids[0]
+	}
+	return event.UUID{}
+}
+
 // A FillFunc puts the bytes that are stored in retained journal chunks into p, which holds the bytes of a segment file
 // from pos on. Its results are those of store.RetainedRanges.Fill.
 type FillFunc func(p []byte, pos int64) (n int, err error)

@@ -66,17 +66,8 @@ func (s *Server) awaitDirectory(hasReturned func() bool) {
 	}
 }
 
-// storedID returns the ID in the files of a store, or zero.
-func storedID(root string, m event.Machine) event.UUID {
-	ids, _ := files.ReadStoreIDs(root, m) // Recovery reads the same files, and reports an error.
-	if len(ids) == 0 {
-		return event.UUID{}
-	}
-	return ids[0]
-}
-
-// registeredID returns the ID with which the halted broker has registered a store, or zero. Unlike storedID, it knows
-// the stores that this run has created, and does not need the disk.
+// registeredID returns the ID with which the halted broker has registered a store, or zero. It knows the stores that
+// this run has created, and does not need the disk.
 func (s *Server) registeredID(_ string, m event.Machine) event.UUID {
 	if !s.isReady() { // The registration may be that of an earlier run.
 		return event.UUID{}

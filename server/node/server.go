@@ -288,7 +288,7 @@ func (s *Server) openBroker(stop <-chan struct{}, restart *broker.Restart) (*bro
 	c.Reopens, c.Replacement = restart.Reopens, s.dirs.Replacement()
 	c.SavesUnknownLogs, c.SavedLogs = true, restart.SaveLogs
 	c.Replacement.Unconfirmed = c.Replacement.Unconfirmed || s.record.lost != ""
-	s.dirs.RememberStores(storedID)
+	s.dirs.RememberStores(files.ReadStoreID)
 	return broker.New(c)
 }
 

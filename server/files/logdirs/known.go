@@ -23,10 +23,11 @@ func (k KnownStores) forget(root string, m event.Machine) {
 	k[root] = slices.DeleteFunc(k[root], func(s knownStore) bool { return s.machine == m })
 }
 
-// check returns an error unless root is the directory that the process had. It modifies nothing. A cluster member may
-// have lost some of the stores, as long as another one identifies the directory.
+// check returns an error unless root is the directory that the process had. It modifies no file. A cluster member may
+// have lost some of the stores, as long as another one identifies the directory. Those are forgotten, because the
+// broker creates them anew, and may restart again before it has registered them.
 func (k KnownStores) check(root string, member bool) error {
-	missing := 0
+	var missing []event.Machine
 	for _, s := range k[root] {
 		ids, err := files.ReadStoreIDs(root, s.machine)
 		if err != nil {
@@ -35,12 +36,15 @@ func (k KnownStores) check(root string, member bool) error {
 		if slices.Contains(ids, s.id) {
 			continue
 		}
-		missing++
-		if len(ids) > 0 || !member || missing == len(k[root]) {
+		missing = append(missing, s.machine)
+		if len(ids) > 0 || !member || len(missing) == len(k[root]) {
 			path := filepath.Join(root, event.File{Kind: event.DirStore, Store: s.machine}.Path())
 			return fmt.Errorf("%s no longer holds the store that this broker was using (ID %s). Mount its disk "+
 				"before you start the broker again. The directory was not modified", path, s.id)
 		}
+	}
+	for _, m := range missing {
+		k.forget(root, m)
 	}
 	return nil
 }
