@@ -177,7 +177,7 @@ func TestProduce_RejectsInvalidBatches(t *testing.T) {
 		{"empty gzip", compressed(1, nil), invalidRecord},
 		{"snappy that announces 2 GiB", compressed(2, []byte{0xff, 0xff, 0xff, 0xff, 7, 0, 'a'}), invalidRecord},
 		{"zstd that announces 1 TiB",
-			compressed(4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0xe0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0}), invalidRecord},
+			compressed(4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0xe0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0}), messageTooLarge},
 		{"zstd with a window of 2 GiB", compressed(4, []byte{0x28, 0xb5, 0x2f, 0xfd, 0x00, 0xa8, 1, 0, 0}),
 			invalidRecord},
 		{"a gzip bomb", bomb(t, 1, 300<<20), messageTooLarge},

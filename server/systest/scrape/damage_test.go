@@ -33,11 +33,12 @@ func TestDamage_IsCountedAndLogged(t *testing.T) {
 			t.Errorf("fetch from the corrupt log: got error %d, want 56", code)
 		}
 	}
-	n := r.scrapeUntil(t, "a partition is offline", func(n samples) bool {
-		return n[`highwater_partitions_offline{found="read"}`] == 1
+	// A worker may publish its counters in the middle of a scrape, so either metric can change first.
+	n := r.scrapeUntil(t, "a partition is offline after three failed reads", func(n samples) bool {
+		return n[`highwater_partitions_offline{found="read"}`] == 1 &&
+			n.sum("highwater_read_verification_failures_total") >= 3
 	})
-	if n.sum("highwater_read_verification_failures_total") < 3 ||
-		n[`highwater_partitions_offline{found="recovery"}`] != 0 ||
+	if n[`highwater_partitions_offline{found="recovery"}`] != 0 ||
 		n[`highwater_request_errors_total{api="Fetch",error="KAFKA_STORAGE_ERROR"}`] != 3 || n["highwater_ready"] != 1 {
 		t.Errorf("unexpected metrics: %v", n)
 	}
