@@ -41,6 +41,7 @@ type clockProcess struct {
 	asked            map[uint64]event.Time
 	slowestMs        int64 // the longest that another broker's clock has taken to arrive
 	heard            bool  // One has arrived.
+	relayed          int   // readings that are on their way from one worker to another
 	// These are set when the process becomes ready, unless it is alone, or had not heard of another clock by then.
 	hadPeers, hadHeard bool
 	ready              bool
@@ -56,6 +57,9 @@ func attachClocks(r *run) cluster.Hooks {
 		OnEffect: func(cl *cluster.Cluster, node int, e *event.Effect) {
 			if _, ok := e.Body.(*event.Introduce); ok && c.processes[node].asked != nil {
 				c.processes[node].asked[e.RequestID.Seq] = cl.Now()
+			}
+			if _, ok := e.Body.(*event.PeerClocks); ok {
+				c.processes[node].relayed++
 			}
 		},
 		OnRecovered: func(cl *cluster.Cluster, node int) {
@@ -114,6 +118,10 @@ func (c *clockChecker) slackMs() int64 { return clockToleranceMs + 1010 + 2*c.dr
 // Stepped implements event.Observer.
 func (c *clockChecker) Stepped(ev *event.Event, _ []event.Effect) {
 	p, trueMs := &c.processes[c.node], c.cl.WallMs()
+	isRelaying := p.relayed > 0
+	if _, ok := ev.Body.(*event.PeerClocks); ok {
+		p.relayed--
+	}
 	if ev.Reached() > ev.Wall || ev.Date() < ev.Wall {
 		c.failf(ev, "is beyond its own clock")
 	}
@@ -133,7 +141,7 @@ func (c *clockChecker) Stepped(ev *event.Event, _ []event.Effect) {
 			c.failf(ev, "expires data by a time that no other clock has reached")
 		}
 	}
-	if earliest := c.agreed.low - c.slackMs() - p.slowestMs; errorMs < earliest && p.hadHeard &&
+	if earliest := c.agreed.low - c.slackMs() - p.slowestMs; errorMs < earliest && p.hadHeard && !isRelaying &&
 		c.cl.Broker(c.node).Image().BrokerCount() > 1 {
 		c.cl.Count(property.WrongClock)
 		if ev.Date()-trueMs < earliest {

@@ -26,8 +26,9 @@ type replacedChecker struct {
 	epochs     map[event.TP]int32 // the latest that has had a leader
 	requests   []map[event.RequestID]arrival
 	cuts       []cutOff // the latest of each node
-	// noQuorumAt is the latest time at which most brokers ran, but too few voters. Leaders then acknowledge acks=1
-	// again (docs/operating/fault-model.md#leaders-without-a-controller), so their time starts over.
+	silences   []cutOff // like cuts, but with the partial ones, in which a broker responds to hardly any other
+	// noQuorumAt is the latest time at which most brokers responded, but too few voters. Leaders then acknowledge
+	// acks=1 again (docs/operating/fault-model.md#leaders-without-a-controller), so their time starts over.
 	noQuorumAt event.Time
 }
 
@@ -87,15 +88,19 @@ func attachReplacedLeaders(r *run) cluster.Hooks {
 	c := &replacedChecker{
 		replacedAt: map[leaderEpoch]event.Time{}, epochs: map[event.TP]int32{},
 		requests: make([]map[event.RequestID]arrival, r.header.NodeCount()),
-		cuts:     make([]cutOff, r.header.NodeCount()),
+		cuts:     make([]cutOff, r.header.NodeCount()), silences: make([]cutOff, r.header.NodeCount()),
 	}
 	return cluster.Hooks{
 		OnBoot: func(cl *cluster.Cluster, node int) {
 			c.requests[node], c.cuts[node] = nil, c.cuts[node].booted(cl.Now())
+			c.silences[node] = c.silences[node].booted(cl.Now())
 			c.noteQuorum(cl, node)
 		},
 		OnInterrupted: func(cl *cluster.Cluster, node int, i cluster.Interruption) {
+			c.noteQuorum(cl, -1)
 			c.cuts[node] = c.cuts[node].with(i, cl.Now())
+			i.Partial = false
+			c.silences[node] = c.silences[node].with(i, cl.Now())
 		},
 		OnChange: c.onChange, OnRequest: c.onRequest, OnReply: c.onReply,
 	}
@@ -145,9 +150,17 @@ func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Eve
 
 // noteQuorum updates noQuorumAt. The node booting, unless that is -1, has been stopped until now.
 func (c *replacedChecker) noteQuorum(cl *cluster.Cluster, booting int) {
-	running := slices.DeleteFunc(runningNodes(cl), func(node event.NodeID) bool { return int(node) == booting })
-	if len(running) >= quorum.Majority(cl.NodeCount()) && lacksQuorum(cl, running) {
-		c.noQuorumAt = cl.Now()
+	noteAt := func(at event.Time) {
+		responding := slices.DeleteFunc(runningNodes(cl), func(node event.NodeID) bool {
+			return int(node) == booting || c.silences[node].until >= at
+		})
+		if len(responding) >= quorum.Majority(cl.NodeCount()) && lacksQuorum(cl, responding) {
+			c.noQuorumAt = max(c.noQuorumAt, at)
+		}
+	}
+	noteAt(cl.Now())
+	for _, s := range c.silences { // No hook reports the end of one.
+		noteAt(min(s.until, cl.Now()))
 	}
 }
 

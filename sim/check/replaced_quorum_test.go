@@ -14,7 +14,7 @@ import (
 )
 
 // Broker 0 is the only voter. Broker 1 loses contact with it at 2 s, and is replaced as a leader. Other brokers are
-// down from 10 s to 15 s. The test forges an acknowledgement by broker 1.
+// down or paused from 10 s to 15 s. The test forges an acknowledgement by broker 1.
 func TestReplaced_OnlyALostQuorumExcusesAnAcknowledgement(t *testing.T) {
 	const voter, leader, observer = 0, 1, 2
 	for name, c := range map[string]struct {
@@ -30,31 +30,34 @@ func TestReplaced_OnlyALostQuorumExcusesAnAcknowledgement(t *testing.T) {
 		"an observer is down":           {[]int{observer}, 14 * event.Second, property.LostRecord},
 		"an observer has just returned": {[]int{observer}, 17 * event.Second, property.LostRecord},
 	} {
-		t.Run(name, func(t *testing.T) {
-			p := fault.Cluster(3)
-			p.Header.Voters, p.Header.Topics[0].Partitions = 1, 3
-			p.Ops = slices.Repeat([]fault.Op{{Do: workload.DoProduce, Acks: -1, Records: 1, Pause: event.Second}}, 25)
-			p.AddFaults(fault.Fault{
-				Do: fault.DoPartition, Side: []int{leader}, Other: []int{voter}, For: 20 * event.Second,
-				On: fault.Trigger{Node: leader, Point: fault.AtEvent, Nth: 1, NotBefore: 2 * event.Second},
-			})
-			for _, node := range c.down {
+		for _, do := range []string{fault.DoKill, fault.DoPause} {
+			t.Run(name+", "+do, func(t *testing.T) {
+				p := fault.Cluster(3)
+				p.Header.Voters, p.Header.Topics[0].Partitions = 1, 3
+				produce := fault.Op{Do: workload.DoProduce, Acks: -1, Records: 1, Pause: event.Second}
+				p.Ops = slices.Repeat([]fault.Op{produce}, 25)
 				p.AddFaults(fault.Fault{
-					Do: fault.DoKill, For: 5 * event.Second,
-					On: fault.Trigger{Node: node, Point: fault.AtEvent, Nth: 1, NotBefore: 10 * event.Second},
+					Do: fault.DoPartition, Side: []int{leader}, Other: []int{voter}, For: 20 * event.Second,
+					On: fault.Trigger{Node: leader, Point: fault.AtEvent, Nth: 1, NotBefore: 2 * event.Second},
 				})
-			}
-			hooks, forged := attachReplacedLeaders(runOf(&p.Header)), false
-			hooks.OnStepped = func(cl *cluster.Cluster, node int) {
-				if node == leader && !forged && cl.Now() >= c.at {
-					forged = forgeReplacedAck(cl, node, &hooks, &p.Header.Topics[0])
+				for _, node := range c.down {
+					p.AddFaults(fault.Fault{
+						Do: do, For: 5 * event.Second,
+						On: fault.Trigger{Node: node, Point: fault.AtEvent, Nth: 1, NotBefore: 10 * event.Second},
+					})
 				}
-			}
-			expectViolation(t, p, hooks, c.want)
-			if !forged {
-				t.Error("the leader was never replaced")
-			}
-		})
+				hooks, forged := attachReplacedLeaders(runOf(&p.Header)), false
+				hooks.OnStepped = func(cl *cluster.Cluster, node int) {
+					if node == leader && !forged && cl.Now() >= c.at {
+						forged = forgeReplacedAck(cl, node, &hooks, &p.Header.Topics[0])
+					}
+				}
+				expectViolation(t, p, hooks, c.want)
+				if !forged {
+					t.Error("the leader was never replaced")
+				}
+			})
+		}
 	}
 }
 
