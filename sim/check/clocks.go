@@ -85,6 +85,9 @@ func (c *clockChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
 		p.steps, p.stepMs = p.steps+1, stepMs
 	}
 	p.offsetMs = offsetMs
+	if _, ok := ev.Body.(*event.PeerClocks); ok {
+		p.relayed--
+	}
 	if driftMs := int64((ev.Now - p.began - (cl.Now() - p.trueBegan)) / event.Millisecond); p.asked != nil {
 		c.driftMs = max(c.driftMs, driftMs, -driftMs)
 	}
@@ -118,10 +121,6 @@ func (c *clockChecker) slackMs() int64 { return clockToleranceMs + 1010 + 2*c.dr
 // Stepped implements event.Observer.
 func (c *clockChecker) Stepped(ev *event.Event, _ []event.Effect) {
 	p, trueMs := &c.processes[c.node], c.cl.WallMs()
-	isRelaying := p.relayed > 0
-	if _, ok := ev.Body.(*event.PeerClocks); ok {
-		p.relayed--
-	}
 	if ev.Reached() > ev.Wall || ev.Date() < ev.Wall {
 		c.failf(ev, "is beyond its own clock")
 	}
@@ -141,7 +140,7 @@ func (c *clockChecker) Stepped(ev *event.Event, _ []event.Effect) {
 			c.failf(ev, "expires data by a time that no other clock has reached")
 		}
 	}
-	if earliest := c.agreed.low - c.slackMs() - p.slowestMs; errorMs < earliest && p.hadHeard && !isRelaying &&
+	if earliest := c.agreed.low - c.slackMs() - p.slowestMs; errorMs < earliest && p.hadHeard && p.relayed == 0 &&
 		c.cl.Broker(c.node).Image().BrokerCount() > 1 {
 		c.cl.Count(property.WrongClock)
 		if ev.Date()-trueMs < earliest {
