@@ -25,7 +25,7 @@ func (k KnownStores) forget(root string, m event.Machine) {
 
 // check returns an error unless root is the directory that the process had. It modifies no file. A cluster member may
 // have lost some of the stores, as long as another one identifies the directory. Those are forgotten, because the
-// broker creates them anew, and may restart again before it has registered them.
+// broker replaces them with empty ones, and may restart again before it has registered those.
 func (k KnownStores) check(root string, member bool) error {
 	var missing []event.Machine
 	for _, s := range k[root] {
