@@ -21,8 +21,19 @@ const arenaBytes = 48 << 20
 // heap target falls by a tenth.
 const ballastBytes = 1 << 30
 
-// ballast counts as live heap and so raises the GC target. It is never touched and uses no physical memory.
-var ballast []byte //nolint:unused // exists only to raise the GC target
+// ballastPiece is the size of each allocation of the ballast. The runtime clears the whole of an allocation that begins
+// on a page that was used before, and so gives it physical memory.
+const ballastPiece = 8 << 20
+
+// ballast counts as live heap and so raises the GC target. It is never touched and uses hardly any physical memory.
+var ballast [ballastBytes / ballastPiece][]byte
+
+// allocateBallast fills ballast.
+func allocateBallast() {
+	for i := range ballast {
+		ballast[i] = make([]byte, ballastPiece)
+	}
+}
 
 // tuneGC makes simulations reuse one region of memory, unless GOGC or GOMEMLIMIT is set. Nothing stays live between
 // simulations, so by default the runtime would release the pages and the next run would fault them in again.
@@ -32,7 +43,7 @@ var tuneGC = sync.OnceFunc(func() {
 		return
 	}
 	garbage := min(runtime.GOMAXPROCS(0), 8) * garbagePerThread
-	ballast = make([]byte, ballastBytes)
+	allocateBallast()
 	_ = unix.Madvise(make([]byte, 4*garbage), platform.AdviseHugePages) // best effort; the advice outlives the slice
 	debug.SetGCPercent(100 * garbage / ballastBytes)
 	runtime.GC()
