@@ -235,6 +235,7 @@ const (
 	UnwrittenExceedsReserve    // a disk fills with more in the journal than recovery can copy
 	JournalGrowthUncounted     // new chunks of the journal do not count against the free space
 	NewJournalWaitsAlone       // a store without room for its first journal chunk does not tell the others
+	SmallJournalNotFreed       // no checkpoint frees a journal that a full disk keeps from growing
 	FullPerShard               // a store takes the space that another on its disk has released
 	CleanerNeverYields         // compaction on a full disk keeps taking the reserve that commits need
 	FullDiskNotCompacted       // commits keep the space of the reserves on a full disk

@@ -267,6 +267,7 @@ func All() []Info {
 		{UnwrittenExceedsReserve, "unwritten-exceeds-reserve", StoreTests, ""},
 		{JournalGrowthUncounted, "journal-growth-uncounted", StoreTests, ""},
 		{NewJournalWaitsAlone, "new-journal-waits-alone", StoreTests, ""},
+		{SmallJournalNotFreed, "small-journal-not-freed", StoreTests, ""},
 		{FullPerShard, "full-per-shard", StoreTests, ""},
 		{CleanerNeverYields, "cleaner-never-yields", ShardTests, ""},
 		{FullDiskNotCompacted, "full-disk-not-compacted", ShardTests, ""},

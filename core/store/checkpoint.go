@@ -80,9 +80,12 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 	if !full && !old || c.parts.blocksCheckpoint() {
 		return
 	}
-	if full {
+	switch {
+	case full:
 		out.Hit("store/checkpoint-by-occupancy")
-	} else {
+	case c.mustFreeJournal():
+		out.Hit("store/checkpoint-frees-small-journal")
+	default:
 		out.Hit("store/checkpoint-by-age")
 	}
 	c.begin(out)
@@ -269,6 +272,9 @@ func (c *checkpointer) releaseFrames(out *event.Buf) {
 		c.eraser.noteRemoval()
 	}
 	c.journal.Reuse(c.seq)
+	if c.seq >= c.journal.Submitted() && c.journal.Occupied() > 0 { // mustFreeJournal would never end.
+		invariant.Violated("S-32: a checkpoint covers all frames, but %d bytes stay in use", c.journal.Occupied())
+	}
 	c.parts.pruneDeletions(c.seq)
 }
 
@@ -310,10 +316,20 @@ func (c *checkpointer) dueAt() event.Time {
 		return c.now
 	case c.state == Stopping:
 		return event.Never // The final checkpoint will cover everything.
-	case c.restart, c.disk.exceedsReserve(c.parts.unwritten):
+	case c.restart, c.disk.exceedsReserve(c.parts.unwritten), c.mustFreeJournal():
 		return c.now
 	}
 	return c.dirtySince + c.cfg.CheckpointAge
+}
+
+// mustFreeJournal reports whether appends may be waiting for a journal that cannot grow. A checkpoint is then due even
+// if the last one covers every entry: that one may have kept the only chunk, because its last frame was not yet durable
+// when it began, or because a seal has followed.
+func (c *checkpointer) mustFreeJournal() bool {
+	if mutant.Enabled(mutant.SmallJournalNotFreed) {
+		return false
+	}
+	return c.journal.NeedsRelease() && c.state == Ready
 }
 
 // nextDeadline returns when maybeBegin must be called.
@@ -355,7 +371,7 @@ func (c *checkpointer) mayHaveWork() bool {
 	return c.phase == checkpointWriting && c.pendingFiles == 0 && !c.capture.active
 }
 
-// mayBegin reports whether no checkpoint is in progress and the last one is out of date.
+// mayBegin reports whether no checkpoint is in progress and the last one is out of date or has freed too little.
 func (c *checkpointer) mayBegin() bool {
-	return !c.final && c.phase == checkpointIdle && (c.dirtySince != event.Never || c.restart)
+	return !c.final && c.phase == checkpointIdle && (c.dirtySince != event.Never || c.restart || c.mustFreeJournal())
 }

@@ -173,6 +173,43 @@ func checkNewJournalAsksForSpace(t testing.TB) error {
 	return nil
 }
 
+// checkSmallJournalIsFreed appends through a journal that cannot grow, because another store has found the disk full.
+// No checkpoint is due by its age. If early is set, one begins before each frame is durable, and so keeps the chunk.
+func checkSmallJournalIsFreed(t testing.TB) error {
+	for _, early := range []bool{true, false} {
+		w, tp := newWorld(t, 1), testTP(0)
+		w.cfg.Reserve, w.cfg.DiskReserve, w.cfg.CheckpointAge = 16<<10, 1<<20, 3600*event.Second
+		w.start()
+		w.store.SetNeighborShortage(event.ShortagePartial)
+		w.runUntil(Ready)
+		w.do(op{kind: "create", tp: tp})
+		for n := range 40 {
+			w.runFor(event.Second)
+			size := 100 << (n % 8)
+			if got := w.store.AppendCapacity(); got < int64(size) {
+				return fmt.Errorf("early %t, append %d: got a capacity of %d, want %d", early, n, got, size)
+			}
+			w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], size)})
+			if early {
+				w.store.ckpt.begin(&w.out)
+			}
+			w.turn()
+		}
+		if chunks := w.store.journal.Chunks(); chunks != 1 {
+			w.fatal("got %d journal chunks, want 1", chunks)
+		}
+		w.runFor(event.Second)
+		idle := w.store.ckpt.generation
+		if w.runFor(event.Second); w.store.ckpt.generation != idle {
+			return fmt.Errorf("early %t: the idle store keeps writing checkpoints", early)
+		}
+		w.crash(true)
+		w.recoverWithCrashes()
+		w.verify()
+	}
+	return nil
+}
+
 func TestStore_DividesScarceSpace(t *testing.T) {
 	for name, check := range map[string]func(testing.TB) error{
 		"preallocation is bounded":      checkPreallocationIsBounded,
@@ -182,6 +219,7 @@ func TestStore_DividesScarceSpace(t *testing.T) {
 		"essential appends are bounded": checkEssentialAppendsAreBounded,
 		"the reserve is shared":         checkReserveIsShared,
 		"a new journal asks for space":  checkNewJournalAsksForSpace,
+		"a small journal is freed":      checkSmallJournalIsFreed,
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := check(t); err != nil {

@@ -163,6 +163,7 @@
 //	S-30  The reserve file is truncated only to a size that is allocated, so it never has a hole.
 //	S-31  Until its checkpoint is published, recovery overwrites, truncates or removes nothing that it has read,
 //	      unless a durable copy exists elsewhere or a proven entry has discarded it.
+//	S-32  A checkpoint that covers every submitted frame empties the journal.
 //
 // The store knows nothing of leadership or of the records inside a batch, and decides neither the high watermark nor
 // retention. Its owner halts the broker when State is Refused or Failed.

@@ -158,6 +158,7 @@ func TestMutants_MisuseOfScarceSpaceIsFound(t *testing.T) {
 		mutant.EssentialTakesReserve:    checkEssentialAppendsAreBounded,
 		mutant.FullPerShard:             checkReserveIsShared,
 		mutant.NewJournalWaitsAlone:     checkNewJournalAsksForSpace,
+		mutant.SmallJournalNotFreed:     checkSmallJournalIsFreed,
 	} {
 		mutant.Enable(m)
 		if check(t) == nil {

@@ -28,11 +28,6 @@ func DrawSmallDisk(h *Header) {
 		Free: int64(s.Between(2304, 3072)) << 10, Batch: s.Between(5000, 8000), Direct: s.OneIn(3),
 		CrashAfter: Pick(s, 0, 0, 100*event.Millisecond, 3*event.Second), Segment: Pick(s, 0, 1<<20, 8<<20),
 	}
-	if len(h.ShardCounts) > 0 {
-		// A reshard on a full disk may leave a journal with one chunk. The server's chunk then has room for appends,
-		// but one of 32 KiB is used up by the journal's reserve and the overhead of its first frames.
-		h.Store.ChunkSize = max(h.Store.ChunkSize, 64<<10)
-	}
 }
 
 // validate accepts a nil disk.

@@ -424,6 +424,7 @@ var Names = []string{
 	"store/checkpoint-by-age",
 	"store/checkpoint-by-occupancy",
 	"store/checkpoint-discarded",
+	"store/checkpoint-frees-small-journal",
 	"store/checkpoint-invalidated",
 	"store/checkpoint-joined",
 	"store/checkpoint-mirror-corrupt",

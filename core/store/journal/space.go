@@ -87,6 +87,13 @@ func (j *Journal) Stuck(seq uint64) bool {
 	return int64(j.closed[0].size()) > j.ring.largestFrame(0)
 }
 
+// NeedsRelease reports whether a full file system keeps the ring below Capacity, and the largest frame cannot be staged
+// until Reuse releases some. Occupied does not show that.
+func (j *Journal) NeedsRelease() bool {
+	return (j.prepare.blocked() || j.Starved()) && len(j.ring.live) > 0 &&
+		j.ring.largestFrame(j.cfg.Reserve) < int64(j.cfg.MaxFrame)
+}
+
 // Capacity returns the maximum size of the ring in bytes.
 func (j *Journal) Capacity() int64 { return int64(j.cfg.MaxChunks) * j.cfg.ChunkSize }
 
