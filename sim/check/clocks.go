@@ -79,7 +79,10 @@ func (c *clockChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
 
 	p, offsetMs := &c.processes[node], ev.Wall-int64(ev.Now/event.Millisecond)
 	if ev.Kind == event.KindStart { // A process starts its broker again after a reshard.
-		*p = clockProcess{began: ev.Now, trueBegan: cl.Now(), offsetMs: offsetMs, asked: map[uint64]event.Time{}}
+		*p = clockProcess{
+			began: ev.Now, trueBegan: cl.Now(), offsetMs: offsetMs, asked: map[uint64]event.Time{},
+			relayed: p.relayed, // A reading may be waiting for a worker that starts late.
+		}
 	}
 	if stepMs := offsetMs - p.offsetMs; max(stepMs, -stepMs) > 1000 {
 		p.steps, p.stepMs = p.steps+1, stepMs

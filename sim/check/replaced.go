@@ -26,10 +26,17 @@ type replacedChecker struct {
 	epochs     map[event.TP]int32 // the latest that has had a leader
 	requests   []map[event.RequestID]arrival
 	cuts       []cutOff // the latest of each node
-	silences   []cutOff // like cuts, but with the partial ones, in which a broker responds to hardly any other
-	// noQuorumAt is the latest time at which most brokers responded, but too few voters. Leaders then acknowledge
-	// acks=1 again (docs/operating/fault-model.md#leaders-without-a-controller), so their time starts over.
-	noQuorumAt event.Time
+	silences   []silence
+	// noQuorumAt has the latest time at which each node and most other brokers responded, but too few voters. It then
+	// acknowledges acks=1 again (docs/operating/fault-model.md#leaders-without-a-controller), so its time starts over.
+	noQuorumAt []event.Time
+	notedAt    event.Time // when noQuorumAt was last updated
+}
+
+// silence is a cut, or a partial one, in which a broker responds to hardly any other.
+type silence struct {
+	cutOff
+	controller event.NodeID // the active controller that still gets its votes, or event.NoNode
 }
 
 // cutOff is a time in which a broker has no contact with any other, because of the network or a pause.
@@ -88,22 +95,29 @@ func attachReplacedLeaders(r *run) cluster.Hooks {
 	c := &replacedChecker{
 		replacedAt: map[leaderEpoch]event.Time{}, epochs: map[event.TP]int32{},
 		requests: make([]map[event.RequestID]arrival, r.header.NodeCount()),
-		cuts:     make([]cutOff, r.header.NodeCount()), silences: make([]cutOff, r.header.NodeCount()),
+		cuts:     make([]cutOff, r.header.NodeCount()), silences: make([]silence, r.header.NodeCount()),
+		noQuorumAt: make([]event.Time, r.header.NodeCount()),
 	}
 	return cluster.Hooks{
 		OnBoot: func(cl *cluster.Cluster, node int) {
 			c.requests[node], c.cuts[node] = nil, c.cuts[node].booted(cl.Now())
-			c.silences[node] = c.silences[node].booted(cl.Now())
+			c.silences[node].cutOff = c.silences[node].booted(cl.Now())
 			c.noteQuorum(cl, node)
 		},
-		OnInterrupted: func(cl *cluster.Cluster, node int, i cluster.Interruption) {
-			c.noteQuorum(cl, -1)
-			c.cuts[node] = c.cuts[node].with(i, cl.Now())
-			i.Partial = false
-			c.silences[node] = c.silences[node].with(i, cl.Now())
-		},
-		OnChange: c.onChange, OnRequest: c.onRequest, OnReply: c.onReply,
+		OnInterrupted: c.onInterrupted, OnChange: c.onChange, OnRequest: c.onRequest, OnReply: c.onReply,
 	}
+}
+
+func (c *replacedChecker) onInterrupted(cl *cluster.Cluster, node int, i cluster.Interruption) {
+	c.noteQuorum(cl, -1)
+	c.cuts[node] = c.cuts[node].with(i, cl.Now())
+	s := &c.silences[node]
+	s.controller = event.NoNode
+	if i.KeepsController && s.until <= cl.Now() {
+		s.controller = event.NodeID(cl.ActiveController())
+	}
+	i.Partial = false
+	s.cutOff = s.with(i, cl.Now())
 }
 
 func (c *replacedChecker) onChange(cl *cluster.Cluster, change ledger.Change) {
@@ -143,24 +157,35 @@ func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Eve
 	a.noQuorum = lacksQuorum(cl, runningNodes(cl))
 	c.noteQuorum(cl, -1)
 	if at, replaced := c.replacedAt[leaderEpoch{p.TP, p.On(event.NodeID(node)).Epoch}]; replaced {
-		a.cutOffFor = cl.Now() - max(c.cuts[node].began(at), c.noQuorumAt)
+		a.cutOffFor = cl.Now() - max(c.cuts[node].began(at), c.noQuorumAt[node])
 	}
 	put(&c.requests[node], ev.RequestID, a)
 }
 
 // noteQuorum updates noQuorumAt. The node booting, unless that is -1, has been stopped until now.
 func (c *replacedChecker) noteQuorum(cl *cluster.Cluster, booting int) {
-	noteAt := func(at event.Time) {
-		responding := slices.DeleteFunc(runningNodes(cl), func(node event.NodeID) bool {
-			return int(node) == booting || c.silences[node].until >= at
-		})
-		if len(responding) >= quorum.Majority(cl.NodeCount()) && lacksQuorum(cl, responding) {
-			c.noQuorumAt = max(c.noQuorumAt, at)
+	running := slices.DeleteFunc(runningNodes(cl), func(node event.NodeID) bool { return int(node) == booting })
+	for _, s := range c.silences { // No hook reports the end of one.
+		if c.notedAt <= s.until && s.until < cl.Now() {
+			c.noteQuorumAt(cl, s.until, running)
 		}
 	}
-	noteAt(cl.Now())
-	for _, s := range c.silences { // No hook reports the end of one.
-		noteAt(min(s.until, cl.Now()))
+	c.noteQuorumAt(cl, cl.Now(), running)
+	c.notedAt = cl.Now()
+}
+
+// noteQuorumAt updates noQuorumAt for a time since which no silence has begun.
+func (c *replacedChecker) noteQuorumAt(cl *cluster.Cluster, at event.Time, running []event.NodeID) {
+	responding := slices.DeleteFunc(slices.Clone(running), func(node event.NodeID) bool {
+		return c.silences[node].until >= at
+	})
+	voting := slices.DeleteFunc(slices.Clone(running), func(node event.NodeID) bool {
+		return !slices.Contains(responding, node) && !slices.Contains(responding, c.silences[node].controller)
+	})
+	if len(responding) >= quorum.Majority(cl.NodeCount()) && lacksQuorum(cl, voting) {
+		for _, node := range responding {
+			c.noQuorumAt[node] = max(c.noQuorumAt[node], at)
+		}
 	}
 }
 

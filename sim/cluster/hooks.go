@@ -81,6 +81,8 @@ type Interruption struct {
 	Paused  bool       // The process does not run.
 	Partial bool       // Some messages to or from its peers still arrive.
 	For     event.Time // how long the node is down, paused or cut off
+
+	KeepsController bool // It stays in contact with the active controller, and so is Partial.
 }
 
 // interruptionOf returns what f does to the service of its node. It returns false if the node keeps serving.
@@ -91,6 +93,7 @@ func interruptionOf(f *fault.Fault) (Interruption, bool) {
 	case s == fault.Suspended && f.Worker == 0, s == fault.Isolated && f.Isolate:
 		return Interruption{
 			Silent: true, Paused: s == fault.Suspended, Partial: f.KeepController || f.OneWay, For: f.For,
+			KeepsController: f.KeepController,
 		}, true
 	}
 	return Interruption{}, false
