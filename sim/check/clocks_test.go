@@ -1,7 +1,6 @@
 package check
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -39,17 +38,24 @@ func TestClocks_EveryWorkerMustCorrectAClockThatIsBehind(t *testing.T) {
 			p := fault.Cluster(3)
 			p.Header.Shards, p.Header.MessageDelay, p.Header.Topics[0].Partitions = 2, 2*event.Millisecond, 4
 			p.Header.Skews = []int64{0, 0, -3_600_000}
-			produce := fault.Op{Do: workload.DoProduce, Acks: -1, Records: 1, Pause: event.Second}
-			p.Ops = slices.Repeat([]fault.Op{produce}, 5)
+			for n := range int32(40) {
+				p.Ops = append(p.Ops, fault.Op{
+					Do: workload.DoProduce, Partition: n % 4, Acks: -1, Records: 1, Pause: 200 * event.Millisecond,
+				})
+			}
+			p.AddFaults(fault.Fault{ // The rule applies to a process that knows its peers from the start.
+				Do: fault.DoKill, For: event.Millisecond,
+				On: fault.Trigger{Node: 2, Point: fault.AtEvent, Nth: 1, NotBefore: 2 * event.Second},
+			})
 			if c.startsLate {
 				p.AddFaults(fault.Fault{
 					Do: fault.DoPause, Worker: 2, For: event.Second,
-					On: fault.Trigger{Node: 2, Point: fault.AtBoot, Nth: 2}, // It restarts after joining the cluster.
+					On: fault.Trigger{Node: 2, Point: fault.AtBoot, Nth: 1, NotBefore: 2 * event.Second},
 				})
 			}
 			hooks := attachClocks(runOf(&p.Header))
 			if c.undated {
-				hooks.Observer = undatedShard{hooks.Observer, p.Header.WallMs + p.Header.Skews[2] + 4000}
+				hooks.Observer = undatedShard{hooks.Observer, p.Header.WallMs + p.Header.Skews[2] + 6000}
 			}
 			expectViolation(t, p, hooks, c.want)
 		})

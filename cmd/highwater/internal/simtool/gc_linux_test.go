@@ -3,6 +3,7 @@ package simtool
 import (
 	"os"
 	"runtime"
+	"runtime/debug"
 	"testing"
 	"unsafe"
 
@@ -10,6 +11,7 @@ import (
 )
 
 func TestBallast_HasLittlePhysicalMemory(t *testing.T) {
+	debug.FreeOSMemory()         // The runtime clears no pages that it has released.
 	leaked = make([]byte, 4<<20) // This leaves used pages at the end of the heap.
 	leaked = nil
 	runtime.GC()
