@@ -236,12 +236,14 @@ const (
 	JournalGrowthUncounted     // new chunks of the journal do not count against the free space
 	NewJournalWaitsAlone       // a store without room for its first journal chunk does not tell the others
 	SmallJournalNotFreed       // no checkpoint frees a journal that a full disk keeps from growing
+	EssentialNeverWaits        // a full disk rejects a commit that only has to wait for a checkpoint
 	FullPerShard               // a store takes the space that another on its disk has released
 	CleanerNeverYields         // compaction on a full disk keeps taking the reserve that commits need
 	FullDiskNotCompacted       // commits keep the space of the reserves on a full disk
 	EssentialTakesReserve      // offset commits take the space that recovery needs
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
 	JournalNeverErased         // removed records stay in the journal's ring until new frames overwrite them
+	NewestFramesOverwritten    // a frame begins the chunk again that holds the newest frames
 	NewestFramesErased         // the journal erases the frames that tell it from an older copy
 	DeletedBatchesStay         // batches below the log start offset stay for as long as their segment
 

@@ -22,14 +22,14 @@ func (s *Set) isEssentialBatch(p *Partition, b record.Batch) bool {
 // state of coordinators, and the markers that end transactions.
 func (s *Set) PrepareAppend(p *Partition, batch record.Batch, maxTimestamp int64, out *event.Buf) store.Admission {
 	admission := s.store.PrepareAppend(s.now, p.stored, len(batch), maxTimestamp, out)
-	if admission != store.NoSpace {
+	if admission != store.NoSpace || !s.isEssentialBatch(p, batch) {
 		return admission
 	}
-	if s.isEssentialBatch(p, batch) && s.store.AdmitsEssential(len(batch)) {
+	admission = s.store.EssentialAdmission(len(batch))
+	if admission == store.Admitted {
 		out.Hit("shard/essential-append")
-		return store.Admitted
 	}
-	return store.NoSpace
+	return admission
 }
 
 // Append gives batch the next offset and the leader epoch, and adds it to the log of p. Followers get it at the end of

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // spaceCheckInterval is how often a shard with a full disk checks which of its followers can store records.
@@ -49,7 +50,7 @@ func (s *Set) spaceOf(p *Partition) event.Space {
 	case !s.store.Full():
 		return event.SpaceAmple
 	case r.bytes == 0, r.logEnd != p.Log().End(), r.epoch != p.replica.Epoch(),
-		r.essential && s.store.AdmitsEssential(r.bytes):
+		r.essential && s.store.EssentialAdmission(r.bytes) != store.NoSpace:
 		return event.SpaceLow
 	}
 	return event.SpaceNone

@@ -253,6 +253,9 @@ func (c *checkpointer) finish(out *event.Buf) {
 		c.releaseFrames(out)
 		c.releaseObsolete()
 		c.finishRepairs()
+		if c.journal.NeedsRelease(c.cfg.MaxFrame) {
+			c.markDirty() // The checkpoint has kept the active chunk, without which a large batch may not fit.
+		}
 	}
 }
 
@@ -272,7 +275,7 @@ func (c *checkpointer) releaseFrames(out *event.Buf) {
 		c.eraser.noteRemoval()
 	}
 	c.journal.Reuse(c.seq)
-	if c.seq >= c.journal.Submitted() && c.journal.Occupied() > 0 { // mustFreeJournal would never end.
+	if c.seq >= c.journal.Submitted() && c.journal.Occupied() > 0 { // finish would repeat the checkpoint forever.
 		invariant.Violated("S-32: a checkpoint covers all frames, but %d bytes stay in use", c.journal.Occupied())
 	}
 	c.parts.pruneDeletions(c.seq)
@@ -322,14 +325,13 @@ func (c *checkpointer) dueAt() event.Time {
 	return c.dirtySince + c.cfg.CheckpointAge
 }
 
-// mustFreeJournal reports whether appends may be waiting for a journal that cannot grow. A checkpoint is then due even
-// if the last one covers every entry: that one may have kept the only chunk, because its last frame was not yet durable
-// when it began, or because a seal has followed.
+// mustFreeJournal reports whether appends will soon wait for a journal that cannot grow. A whole frame would be too
+// much to ask for: where a chunk holds only one, every append would then cost a checkpoint.
 func (c *checkpointer) mustFreeJournal() bool {
 	if mutant.Enabled(mutant.SmallJournalNotFreed) {
 		return false
 	}
-	return c.journal.NeedsRelease() && c.state == Ready
+	return c.journal.NeedsRelease(c.cfg.MaxFrame / 2)
 }
 
 // nextDeadline returns when maybeBegin must be called.
@@ -371,7 +373,7 @@ func (c *checkpointer) mayHaveWork() bool {
 	return c.phase == checkpointWriting && c.pendingFiles == 0 && !c.capture.active
 }
 
-// mayBegin reports whether no checkpoint is in progress and the last one is out of date or has freed too little.
+// mayBegin reports whether no checkpoint is in progress and the last one is out of date.
 func (c *checkpointer) mayBegin() bool {
-	return !c.final && c.phase == checkpointIdle && (c.dirtySince != event.Never || c.restart || c.mustFreeJournal())
+	return !c.final && c.phase == checkpointIdle && (c.dirtySince != event.Never || c.restart)
 }

@@ -112,7 +112,7 @@ func checkEssentialAppendsAreBounded(t testing.TB) error {
 	for range 4 {
 		for range 30 {
 			w.runFor(event.Second)
-			if w.store.AdmitsEssential(3000) {
+			if w.store.EssentialAdmission(3000) == Admitted {
 				w.appendAndFlush(3000)
 				admitted += 3000
 			}
@@ -153,11 +153,11 @@ func checkReserveIsShared(t testing.TB) error {
 	return nil
 }
 
-// checkNewJournalAsksForSpace opens a new store on a disk that has room only for its control files.
+// checkNewJournalAsksForSpace opens a new store on a disk that has room only for its control files and one chunk.
 func checkNewJournalAsksForSpace(t testing.TB) error {
 	w := newWorld(t, 1)
 	w.cfg.DiskReserve = 128 << 10
-	w.disk.limit = w.cfg.ChunkSize
+	w.cfg.Reserve, w.disk.limit = 16<<10, 2*w.cfg.ChunkSize
 	w.start()
 	w.runFor(2 * event.Second)
 	if state, got := w.store.State(), w.store.Shortage(); state != Opening || got != event.ShortageTotal {
@@ -173,41 +173,78 @@ func checkNewJournalAsksForSpace(t testing.TB) error {
 	return nil
 }
 
-// checkSmallJournalIsFreed appends through a journal that cannot grow, because another store has found the disk full.
-// No checkpoint is due by its age. If early is set, one begins before each frame is durable, and so keeps the chunk.
-func checkSmallJournalIsFreed(t testing.TB) error {
-	for _, early := range []bool{true, false} {
-		w, tp := newWorld(t, 1), testTP(0)
-		w.cfg.Reserve, w.cfg.DiskReserve, w.cfg.CheckpointAge = 16<<10, 1<<20, 3600*event.Second
-		w.start()
-		w.store.SetNeighborShortage(event.ShortagePartial)
-		w.runUntil(Ready)
-		w.do(op{kind: "create", tp: tp})
-		for n := range 40 {
-			w.runFor(event.Second)
-			size := 100 << (n % 8)
-			if got := w.store.AppendCapacity(); got < int64(size) {
-				return fmt.Errorf("early %t, append %d: got a capacity of %d, want %d", early, n, got, size)
-			}
-			w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], size)})
-			if early {
-				w.store.ckpt.begin(&w.out)
-			}
+// newSmallJournalWorld returns a store with one partition, whose journal cannot grow because another store has found the
+// disk full.
+func newSmallJournalWorld(t testing.TB, chunkSize int64, checkpointAge event.Time) *world {
+	w := newWorld(t, 1)
+	w.cfg.ChunkSize, w.cfg.Reserve, w.cfg.DiskReserve, w.cfg.CheckpointAge = chunkSize, 16<<10, 1<<20, checkpointAge
+	w.start()
+	w.store.SetNeighborShortage(event.ShortagePartial)
+	w.runUntil(Ready)
+	w.do(op{kind: "create", tp: testTP(0)})
+	return w
+}
+
+// checkEssentialAppendsAwaitTheJournal appends faster than checkpoints free the journal.
+func checkEssentialAppendsAwaitTheJournal(t testing.TB) error {
+	w, tp, waits := newSmallJournalWorld(t, 64<<10, 3600*event.Second), testTP(0), 0
+	w.runFor(2 * event.Second)
+	for n, steps := 0, 0; n < 40; steps++ {
+		switch admission := w.store.EssentialAdmission(3000); {
+		case admission == Admitted:
+			w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 3000)})
 			w.turn()
+			n++
+		case admission == AwaitJournal && steps < 10_000:
+			w.step()
+			waits++
+		default:
+			return fmt.Errorf("append %d: got admission %d after %d steps, want it admitted", n, admission, steps)
 		}
-		if chunks := w.store.journal.Chunks(); chunks != 1 {
-			w.fatal("got %d journal chunks, want 1", chunks)
-		}
-		w.runFor(event.Second)
-		idle := w.store.ckpt.generation
-		if w.runFor(event.Second); w.store.ckpt.generation != idle {
-			return fmt.Errorf("early %t: the idle store keeps writing checkpoints", early)
-		}
-		w.crash(true)
-		w.recoverWithCrashes()
-		w.verify()
+	}
+	if waits == 0 {
+		w.fatal("the journal never filled up")
 	}
 	return nil
+}
+
+// checkSmallJournalIsFreed appends small batches, none of which may wait for the age of a checkpoint.
+func checkSmallJournalIsFreed(t testing.TB) error {
+	w := newSmallJournalWorld(t, 64<<10, 3600*event.Second)
+	for n := range 40 {
+		w.runFor(event.Second)
+		if got := w.store.AppendCapacity(); got < 3000 {
+			return fmt.Errorf("append %d: got a capacity of %d, want 3000", n, got)
+		}
+		w.appendAndFlush(3000)
+	}
+	if chunks := w.store.journal.Chunks(); chunks != 2 {
+		w.fatal("got %d journal chunks, want 2", chunks)
+	}
+	return nil
+}
+
+// A checkpoint that begins before the last frame is durable keeps the active chunk, and covers every entry.
+func TestCheckpoint_IsRepeatedUntilALargeBatchFits(t *testing.T) {
+	const size = 12_000
+	w, tp := newSmallJournalWorld(t, 32<<10, 50*event.Millisecond), testTP(0)
+	for n := range 4 {
+		w.runFor(event.Second)
+		if got := w.store.AppendCapacity(); got < size {
+			t.Fatalf("append %d: got a capacity of %d, want %d", n, got, size)
+		}
+		w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], size)})
+		w.store.ckpt.begin(&w.out)
+		w.turn()
+	}
+	w.runFor(event.Second)
+	idle := w.store.ckpt.generation
+	if w.runFor(event.Second); w.store.ckpt.generation != idle {
+		t.Error("the idle store keeps writing checkpoints")
+	}
+	w.crash(true)
+	w.recoverWithCrashes()
+	w.verify()
 }
 
 func TestStore_DividesScarceSpace(t *testing.T) {
@@ -220,6 +257,7 @@ func TestStore_DividesScarceSpace(t *testing.T) {
 		"the reserve is shared":         checkReserveIsShared,
 		"a new journal asks for space":  checkNewJournalAsksForSpace,
 		"a small journal is freed":      checkSmallJournalIsFreed,
+		"essential appends wait":        checkEssentialAppendsAwaitTheJournal,
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := check(t); err != nil {

@@ -34,7 +34,7 @@ type reserveState struct {
 func (e *env) minimumReserve() int64 { return ceilBlock(e.cfg.DiskReserve / 4) }
 
 // Shortage returns how much of its reserve the store is waiting for. A new store that has no room for its first journal
-// chunk lacks all of it: the broker cannot start, and so frees nothing, until the other stores shrink theirs.
+// chunks lacks all of it: the broker cannot start, and so frees nothing, until the other stores shrink theirs.
 func (s *Store) Shortage() event.Shortage {
 	lacksJournal := s.state == Opening && !s.journal.Ready() && s.journal.Starved()
 	if mutant.Enabled(mutant.NewJournalWaitsAlone) {
@@ -75,14 +75,28 @@ func (s *Store) ReservedBytes() int64 {
 // work may then use what is free, even if the store is Full.
 func (s *Store) HasRecoverySpace() bool { return s.disk.reserve.hasMinimum && !s.disk.awaitsSpace() }
 
-// AdmitsEssential reports whether a batch of size bytes may be appended in this step, although PrepareAppend has
-// returned NoSpace. It is for the small writes that consumers depend on.
-func (s *Store) AdmitsEssential(size int) bool {
+// EssentialAdmission is the admission of a batch of size bytes for which PrepareAppend has returned NoSpace, if it is
+// one of the small writes that consumers depend on.
+func (s *Store) EssentialAdmission(size int) Admission {
 	covered := s.HasRecoverySpace() && s.parts.unwritten+int64(size) <= s.minimumReserve()/2
 	if mutant.Enabled(mutant.EssentialTakesReserve) {
 		covered = true
 	}
-	return covered && int64(size) <= min(s.AppendCapacity(), s.MaxBatch())
+	mayWait := s.journal.Occupied() > 0
+	if mutant.Enabled(mutant.EssentialNeverWaits) {
+		mayWait = false
+	}
+	switch {
+	case !covered || int64(size) > s.MaxBatch():
+		return NoSpace
+	case int64(size) <= s.AppendCapacity():
+		return Admitted
+	case mayWait:
+		// A checkpoint will free the journal, or fail for lack of space, which ends the wait too. A rejection would
+		// make the coordinator load its state again.
+		return AwaitJournal
+	}
+	return NoSpace
 }
 
 func (e *env) reserveFile() event.File { return e.dir(event.FileReserve) }

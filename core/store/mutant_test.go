@@ -159,6 +159,7 @@ func TestMutants_MisuseOfScarceSpaceIsFound(t *testing.T) {
 		mutant.FullPerShard:             checkReserveIsShared,
 		mutant.NewJournalWaitsAlone:     checkNewJournalAsksForSpace,
 		mutant.SmallJournalNotFreed:     checkSmallJournalIsFreed,
+		mutant.EssentialNeverWaits:      checkEssentialAppendsAwaitTheJournal,
 	} {
 		mutant.Enable(m)
 		if check(t) == nil {

@@ -53,6 +53,8 @@ func TestConsolidate_AgeOfIdleStoreSurvivesCrashes(t *testing.T) {
 		w.runFor(w.cfg.Retain.MaxAge / 2)
 		w.crash(true)
 	}
+	w.reopen() // A power loss may undo the removal of files, which the store then repeats at once.
+	w.runFor(event.Second)
 	if n := w.countFiles(event.FileChunkIndex); n > 0 {
 		t.Errorf("%d sets are left after running for twice their maximum age", n)
 	}

@@ -118,10 +118,14 @@ func (j *Journal) canSpare(bytes int64) bool {
 	return j.ring.space()-bytes >= j.cfg.Reserve+int64(j.cfg.MaxFrame)
 }
 
+// awaitsChunk reports whether staged entries have no active chunk. The one that is being erased may be the only one
+// that they can take (ring.newest).
+func (j *Journal) awaitsChunk() bool { return len(j.ring.live) == 0 && j.staged() }
+
 // eraseNextChunk starts on a free chunk that has expired bytes, if the ring can do without it.
 func (j *Journal) eraseNextChunk(out *event.Buf) {
 	e := &j.eraser
-	if e.target != nil || j.ended || j.failure != "" || !j.canSpare(j.ring.size) {
+	if e.target != nil || j.ended || j.failure != "" || !j.canSpare(j.ring.size) || j.awaitsChunk() {
 		return
 	}
 	for i, free := range j.ring.free {
@@ -159,7 +163,7 @@ func (j *Journal) onZerosWritten(ev *event.Event, out *event.Buf) {
 		j.fail(fmt.Sprintf("write of zeros to journal chunk %d at %d: %v, %d of %d bytes", c.number, c.expired.From,
 			ev.Status, ev.N, e.size))
 	}
-	if written && c.hasExpired() && !j.ended && j.failure == "" && j.canSpare(0) {
+	if written && c.hasExpired() && !j.ended && j.failure == "" && j.canSpare(0) && !j.awaitsChunk() {
 		j.writeZeros(out)
 		return
 	}

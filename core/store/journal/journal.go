@@ -14,7 +14,7 @@ type Journal struct {
 	cfg     Config
 	super   Superblock // set by Begin
 	began   bool
-	ready   bool   // at least one chunk is prepared
+	ready   bool   // at least two chunks are prepared
 	ended   bool   // Close was called
 	failure string // first failure; never cleared
 	reader  *recoveryReader
@@ -73,7 +73,7 @@ func New(cfg Config) *Journal {
 	if err := cfg.Check(); err != nil {
 		invariant.Violated("J-7: %v", err)
 	}
-	return &Journal{cfg: cfg, ring: ring{size: cfg.ChunkSize}}
+	return &Journal{cfg: cfg, ring: ring{size: cfg.ChunkSize, newest: -1}}
 }
 
 // Begin starts the incarnation described by super with an empty ring, and discards the recovery result. The caller
@@ -106,10 +106,11 @@ func (j *Journal) Begin(now event.Time, super Superblock, out *event.Buf) {
 	j.prepareChunks(now, out)
 }
 
-// Ready reports whether a chunk is prepared, so that entries may be staged. Once true, it stays true.
+// Ready reports whether two chunks are prepared, so that entries may be staged. Once true, it stays true. One would not
+// do even on a full disk: a checkpoint keeps a chunk that gets frames, and no frame may overwrite the newest ones.
 func (j *Journal) Ready() bool { return j.ready }
 
-// Chunks returns the number below which every chunk has been prepared. It is 0 until Ready.
+// Chunks returns the number below which every chunk has been prepared. It is 0 until the first is.
 func (j *Journal) Chunks() int64 { return j.chunks }
 
 // RegisterChunks makes the given number of chunks usable. Call it once the durable superblock records them (J-10).

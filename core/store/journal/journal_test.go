@@ -117,14 +117,14 @@ func TestConfig_Check(t *testing.T) {
 
 func TestPrepare_ChunkIsDurableBeforeItIsUsed(t *testing.T) {
 	b := newFixture(t, smallConfig())
-	for _, step := range []string{"create", "allocate", "sync", "syncdir"} {
+	for _, step := range slices.Repeat([]string{"create", "allocate", "sync", "syncdir"}, 2) {
 		if b.ops() != step || b.j.Ready() {
 			t.Fatalf("want %q and not ready, got %q, ready %t", step, b.ops(), b.j.Ready())
 		}
 		b.finish(0, event.StatusOK)
 	}
-	if !b.j.Ready() || b.ops() != "create" {
-		t.Fatalf("got ready %t and I/O %q, want ready and creation of the next chunk", b.j.Ready(), b.ops())
+	if !b.j.Ready() || b.ops() != "" {
+		t.Fatalf("got ready %t and I/O %q, want ready after two chunks", b.j.Ready(), b.ops())
 	}
 }
 
@@ -409,6 +409,49 @@ func TestJournal_WaitsForTheRingInMemory(t *testing.T) {
 	b.finishAll()
 	if b.j.Durable() != waiting+1 || b.j.Oldest() != waiting {
 		t.Fatalf("got durable bound %d, want waiting frame %d to be durable", b.j.Durable(), waiting)
+	}
+}
+
+// chunkAfterErasureBegan empties a ring of two chunks while chunk 0 is being erased, and chunk 1 holds the newest
+// frames. It returns the chunk of the next frame.
+func chunkAfterErasureBegan(t *testing.T) int64 {
+	cfg := smallConfig()
+	cfg.MaxChunks = 2
+	b := newFixture(t, cfg)
+	b.finishAll()
+	write := func() {
+		b.j.Stage(Entry{Kind: EntryRoll})
+		b.endTurn()
+		b.finishAll()
+	}
+	for range 5 { // The zeros take two writes.
+		write()
+	}
+	b.j.Reuse(b.j.Durable())
+	b.j.Expire()
+	write()
+	write()
+	b.j.Erase(0, &b.out)
+	b.disk.take(&b.out)
+	if b.ops() != "write" {
+		t.Fatalf("got the operations %q, want a write of zeros", b.ops())
+	}
+
+	b.j.Reuse(b.j.Durable())
+	b.j.Stage(Entry{Kind: EntryRoll})
+	b.endTurn()
+	b.finish(0, event.StatusOK)
+	b.j.Erase(0, &b.out)
+	b.endTurn()
+	if b.j.InFlight() != 1 {
+		t.Fatal("the frame waits for more than one write of zeros")
+	}
+	return b.j.inFlight[0].chunk
+}
+
+func TestJournal_SparesTheNewestFramesOfAnEmptyRing(t *testing.T) {
+	if got := chunkAfterErasureBegan(t); got != 0 {
+		t.Errorf("got the frame in chunk %d, over the newest frames, want it in chunk 0", got)
 	}
 }
 

@@ -40,6 +40,7 @@ func TestMutants_BreakTheirProperties(t *testing.T) {
 	}{
 		{mutant.AckBeforeFlush, func() bool { return twoFrames(t).j.Durable() == 1 }},
 		{mutant.AckOutOfOrder, func() bool { return twoFrames(t, 1).j.Durable() == 1 }},
+		{mutant.NewestFramesOverwritten, func() bool { return chunkAfterErasureBegan(t) == 0 }},
 		{mutant.TornTailAccepted, func() bool {
 			return len(twoFrames(t, 0, 0).corruptAndValidate(2, testSuper).Frames) == 1
 		}},

@@ -1,6 +1,8 @@
 package journal
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -15,6 +17,9 @@ type ring struct {
 	size int64 // bytes per chunk
 	free []freeChunk
 	live []liveChunk // the last is the active chunk
+	// newest is the chunk of the last frame, or -1. Even if it is free, the next frame must go elsewhere: a torn write
+	// could otherwise leave none of the frames that tell the journal from an older copy (checkStaleJournal).
+	newest int64
 }
 
 // freeChunk is a prepared chunk that may be overwritten.
@@ -56,15 +61,16 @@ func (r *ring) largestFrame(reserve int64) int64 {
 }
 
 // place allocates space for frame seq, in the active chunk if it fits and otherwise at the start of a free chunk. ok
-// is false if no chunk is free. lap is true if the frame starts a chunk already used in this incarnation.
+// is false if there is no such chunk. lap is true if the frame starts a chunk already used in this incarnation.
 func (r *ring) place(seq uint64, size int64) (number, offset int64, lap, ok bool) {
 	if r.rest() < size {
-		if len(r.free) == 0 {
+		i := r.nextFree()
+		if i < 0 {
 			return 0, 0, false, false
 		}
-		lap = r.free[0].lapped
-		r.live = append(r.live, liveChunk{number: r.free[0].number})
-		r.free = append(r.free[:0], r.free[1:]...)
+		lap, r.newest = r.free[i].lapped, r.free[i].number
+		r.live = append(r.live, liveChunk{number: r.newest})
+		r.free = slices.Delete(r.free, i, i+1)
 	}
 	c := &r.live[len(r.live)-1]
 	if c.used+size > r.size || (c.used > 0 && seq <= c.last) {
@@ -74,6 +80,14 @@ func (r *ring) place(seq uint64, size int64) (number, offset int64, lap, ok bool
 	offset = c.used
 	c.used, c.end, c.last = offset+size, offset+size, seq
 	return c.number, offset, lap, true
+}
+
+// nextFree returns the index of the free chunk that follows the active one, or -1.
+func (r *ring) nextFree() int {
+	if mutant.Enabled(mutant.NewestFramesOverwritten) {
+		return min(len(r.free), 1) - 1
+	}
+	return slices.IndexFunc(r.free, func(c freeChunk) bool { return c.number != r.newest })
 }
 
 // noteBody records the byte offset at which the body of the frame placed last begins.

@@ -87,11 +87,11 @@ func (j *Journal) Stuck(seq uint64) bool {
 	return int64(j.closed[0].size()) > j.ring.largestFrame(0)
 }
 
-// NeedsRelease reports whether a full file system keeps the ring below Capacity, and the largest frame cannot be staged
-// until Reuse releases some. Occupied does not show that.
-func (j *Journal) NeedsRelease() bool {
+// NeedsRelease reports whether a full file system keeps the ring below Capacity, and a frame of the given size cannot
+// be staged until Reuse releases some. Occupied does not show that.
+func (j *Journal) NeedsRelease(frame int) bool {
 	return (j.prepare.blocked() || j.Starved()) && len(j.ring.live) > 0 &&
-		j.ring.largestFrame(j.cfg.Reserve) < int64(j.cfg.MaxFrame)
+		j.ring.largestFrame(j.cfg.Reserve) < int64(frame)
 }
 
 // Capacity returns the maximum size of the ring in bytes.
@@ -184,7 +184,8 @@ func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
 	}
 	if ready {
 		j.unregistered = append(j.unregistered, freeChunk{number: number})
-		j.ready, j.chunks = true, max(j.chunks, j.prepare.first, number+1)
+		j.chunks = max(j.chunks, j.prepare.first, number+1)
+		j.ready = j.ready || len(j.unregistered)+len(j.ring.free) >= 2
 		if mutant.Enabled(mutant.ChunkUnregistered) {
 			j.RegisterChunks(number + 1)
 		}

@@ -79,6 +79,13 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 	if j.durable > g.seq {
 		invariant.Violated("J-5: frame %d would record durable bound %d", g.seq, j.durable)
 	}
+	overwritesNewest := offset == 0 && j.eraser.contentOf(number).next == g.seq
+	if mutant.Enabled(mutant.NewestFramesOverwritten) {
+		overwritesNewest = false
+	}
+	if overwritesNewest {
+		invariant.Violated("J-14: frame %d begins chunk %d again, which holds the frame before it", g.seq, number)
+	}
 	j.ring.noteBody(offset + int64(g.bodyOffset()))
 	j.eraser.noteFrame(number, g.seq, Span{offset, offset + size})
 	j.submittedBytes += size

@@ -166,15 +166,15 @@ func (sc *Scenario) Step(r *scenario.Run) {
 	}
 }
 
-// enlargeForNewShards gives the disk the least space that each shard needs which the next start adds: one journal chunk
-// and a quarter of its reserve.
+// enlargeForNewShards gives the disk the least space that each shard needs which the next start adds: two journal
+// chunks and a quarter of its reserve.
 func (sc *Scenario) enlargeForNewShards(r *scenario.Run) {
 	h := r.Header()
 	added := h.WorkersOf(r.Status(0).Incarnation+1) - r.Shards(0)
 	if added <= 0 {
 		return
 	}
-	sc.capacity += int64(added) * (h.Store.ChunkSize + reserveBytes/4)
+	sc.capacity += int64(added) * (2*h.Store.ChunkSize + reserveBytes/4)
 	free := sc.capacity - r.Disk(0).Used()
 	r.Inject(&fault.Fault{Do: fault.DoFull, BytesLeft: free, For: 10 * cluster.SettleTime}, cluster.On(0))
 }
