@@ -234,7 +234,7 @@ const (
 	PreallocationNotReleased   // a disk that fills keeps its preallocated space
 	UnwrittenExceedsReserve    // a disk fills with more in the journal than recovery can copy
 	JournalGrowthUncounted     // new chunks of the journal do not count against the free space
-	NewJournalWaitsAlone       // a store without room for its first journal chunk does not tell the others
+	NewJournalWaitsAlone       // a store without room for its first journal chunks does not tell the others
 	SmallJournalNotFreed       // no checkpoint frees a journal that a full disk keeps from growing
 	EssentialNeverWaits        // a full disk rejects a commit that only has to wait for a checkpoint
 	FullPerShard               // a store takes the space that another on its disk has released

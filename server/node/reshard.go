@@ -89,12 +89,23 @@ func (s *Server) checkSpaceForReshard(hard store.HardState, shards []store.Confi
 		return err
 	}
 	from := recordedShards(hard)
-	if need := int64(len(shards)-from) * (2*shards[0].ChunkSize + shards[0].DiskReserve/4); free < need {
+	if need := spaceForAddedShards(from, shards); free < need {
 		return dataDirError("cannot change the shard count from %d to %d: the added shards need %d bytes, and %s "+
 			"has %d free. Make room, or start with %s=%d",
 			from, len(shards), need, s.dirs.Home().Root(), free, config.Shards, from)
 	}
 	return nil
+}
+
+// spaceForAddedShards returns the free bytes that a reshard needs. If the disk has been full, the existing stores first
+// take back the least reserve with which they run, so that counts for them too.
+func spaceForAddedShards(from int, shards []store.Config) int64 {
+	if len(shards) <= from {
+		return 0
+	}
+	const controlFileBytes = 1 << 20
+	stores := int64(len(shards) + 1) // with the metadata store, whose reserve is smaller
+	return int64(len(shards)-from)*2*shards[0].ChunkSize + stores*(shards[0].DiskReserve/4+controlFileBytes)
 }
 
 // runReshard runs m to completion on an event loop without connections.

@@ -229,3 +229,15 @@ func TestRunState_FirstHaltStopsAllLoops(t *testing.T) {
 		t.Errorf("halt reason = %+v, want the disk failure", reason)
 	}
 }
+
+// A full disk may have cost the old shard its reserve, which it takes back before the new one has its journal.
+func TestSpaceForAddedShards_CoversTheReservesOfAllShards(t *testing.T) {
+	shard := store.Config{ChunkSize: 16 << 20, DiskReserve: 32 << 20}
+	const journal, leastReserve = 32 << 20, 8 << 20
+	if got := spaceForAddedShards(1, []store.Config{shard, shard}); got <= journal+2*leastReserve {
+		t.Errorf("got %d bytes for a second shard, want more than its journal and two reserves", got)
+	}
+	if got := spaceForAddedShards(2, []store.Config{shard}); got != 0 {
+		t.Errorf("got %d bytes for removing a shard, want 0", got)
+	}
+}

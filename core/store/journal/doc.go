@@ -68,7 +68,7 @@
 //	J-11  Retaining chunks leaves a ring with space for the reserve and a frame, and recycling does not enlarge it.
 //	J-12  Only a chunk whose frames are all released is erased, and it gets no frame meanwhile.
 //	J-13  No frame is written to blocks that the write of an earlier frame is still filling with zeros.
-//	J-14  No frame overwrites the chunk that holds the frame before it.
+//	J-14  No frame overwrites the chunk that holds the last durable frame.
 //
 // The journal does not interpret batches or segments, and repairs nothing. The store decides when to checkpoint, when
 // to acknowledge, and what damage means for a partition.

@@ -455,6 +455,30 @@ func TestJournal_SparesTheNewestFramesOfAnEmptyRing(t *testing.T) {
 	}
 }
 
+// Two concurrent writes could both be torn, so the second must not return to the chunk that the first has left.
+func TestJournal_SparesTheNewestFramesUntilALaterOneIsDurable(t *testing.T) {
+	cfg := smallConfig()
+	cfg.ChunkSize, cfg.MaxChunks = 6*event.BlockSize, 2
+	b := newFixture(t, cfg)
+	b.finishAll()
+	b.j.Stage(Entry{Kind: EntryRoll})
+	b.endTurn()
+	b.finishAll()
+	b.j.Reuse(b.j.Durable())
+	for range 2 {
+		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.MaxPayload()))
+		b.endTurn()
+	}
+	if got := b.j.InFlight(); got != 1 {
+		t.Fatalf("got %d frames in flight, want the second to wait", got)
+	}
+	b.finishAll()
+	b.endTurn()
+	if got := b.j.InFlight(); got != 1 {
+		t.Errorf("got %d frames in flight after the first is durable, want the second", got)
+	}
+}
+
 func TestJournal_Invariants(t *testing.T) {
 	tests := []struct {
 		id   string

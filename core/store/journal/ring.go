@@ -10,15 +10,15 @@ import (
 // ring tracks which chunks are free, which hold needed frames, and where the next frame goes.
 //
 //	free                                           live (oldest first)
-//	[ 5 ][ 0 ][ 1 ]   ---- take the first --->     [ 2 ][ 3 ][ 4 | next frame ... rest ]
+//	[ 5 ][ 0 ][ 1 ]   ------- nextFree ------>     [ 2 ][ 3 ][ 4 | next frame ... rest ]
 //	       ^                                          |
 //	       +------ all frames below the reuse bound --+
 type ring struct {
 	size int64 // bytes per chunk
 	free []freeChunk
 	live []liveChunk // the last is the active chunk
-	// newest is the chunk of the last frame, or -1. Even if it is free, the next frame must go elsewhere: a torn write
-	// could otherwise leave none of the frames that tell the journal from an older copy (checkStaleJournal).
+	// newest is the chunk of the last durable frame, or -1. Even if it is free, no frame may begin it again: a torn
+	// write could leave none of the frames that tell the journal from an older copy (checkStaleJournal).
 	newest int64
 }
 
@@ -52,8 +52,8 @@ func (r *ring) space() int64 { return r.rest() + int64(len(r.free))*r.size }
 // occupied returns the bytes in use. Live chunks other than the active one count in full.
 func (r *ring) occupied() int64 { return int64(len(r.live))*r.size - r.rest() }
 
-// largestFrame returns the size of the largest frame that fits now and leaves reserve bytes free. Any smaller frame
-// also fits.
+// largestFrame returns the size of the largest frame that fits and leaves reserve bytes free, if need be after a write
+// in flight (nextFree). Any smaller frame also fits.
 func (r *ring) largestFrame(reserve int64) int64 {
 	here := min(r.rest(), r.space()-reserve)
 	next := min(int64(len(r.free)), 1) * min(r.size, int64(len(r.free))*r.size-reserve)
@@ -68,8 +68,8 @@ func (r *ring) place(seq uint64, size int64) (number, offset int64, lap, ok bool
 		if i < 0 {
 			return 0, 0, false, false
 		}
-		lap, r.newest = r.free[i].lapped, r.free[i].number
-		r.live = append(r.live, liveChunk{number: r.newest})
+		lap = r.free[i].lapped
+		r.live = append(r.live, liveChunk{number: r.free[i].number})
 		r.free = slices.Delete(r.free, i, i+1)
 	}
 	c := &r.live[len(r.live)-1]

@@ -57,8 +57,8 @@ func (j *Journal) EndTurn(now event.Time, out *event.Buf) {
 	j.prepareChunks(now, out)
 }
 
-// submit emits the write for g. It returns false if no chunk is free; the frame then waits for a new chunk or a
-// checkpoint.
+// submit emits the write for g. It returns false if no chunk can take it. The frame then waits for a new chunk, a
+// checkpoint or a write in flight.
 func (j *Journal) submit(g *group, out *event.Buf) bool {
 	size := int64(g.size())
 	if size > int64(j.cfg.MaxFrame) || g.header() > j.cfg.headerLimit() || g.copied != len(j.lastEntries) {
@@ -79,12 +79,12 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 	if j.durable > g.seq {
 		invariant.Violated("J-5: frame %d would record durable bound %d", g.seq, j.durable)
 	}
-	overwritesNewest := offset == 0 && j.eraser.contentOf(number).next == g.seq
+	overwritesNewest := offset == 0 && lap && j.eraser.contentOf(number).next == j.durable
 	if mutant.Enabled(mutant.NewestFramesOverwritten) {
 		overwritesNewest = false
 	}
 	if overwritesNewest {
-		invariant.Violated("J-14: frame %d begins chunk %d again, which holds the frame before it", g.seq, number)
+		invariant.Violated("J-14: frame %d begins chunk %d again, which holds the last durable frame", g.seq, number)
 	}
 	j.ring.noteBody(offset + int64(g.bodyOffset()))
 	j.eraser.noteFrame(number, g.seq, Span{offset, offset + size})
@@ -192,6 +192,7 @@ func (j *Journal) advanceDurable(now event.Time, out *event.Buf) {
 	for n < len(j.inFlight) && j.inFlight[n].complete() {
 		j.durable = max(j.durable, j.inFlight[n].seq+1)
 		j.proven = max(j.proven, j.inFlight[n].claim)
+		j.ring.newest = j.inFlight[n].chunk
 		n++
 	}
 	j.inFlight = append(j.inFlight[:0], j.inFlight[n:]...)
