@@ -239,7 +239,8 @@ func TestCheckpoint_IsRepeatedUntilALargeBatchFits(t *testing.T) {
 	}
 	w.runFor(event.Second)
 	idle := w.store.ckpt.generation
-	if w.runFor(event.Second); w.store.ckpt.generation != idle {
+	w.runFor(event.Second)
+	if w.store.ckpt.generation != idle {
 		t.Error("the idle store keeps writing checkpoints")
 	}
 	w.crash(true)

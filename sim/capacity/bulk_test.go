@@ -225,13 +225,14 @@ func catchUpOnSlowDisks(c *testCluster) {
 	c.Boot(c.a)
 	c.advance(second)
 	inSync := c.inSync("orders")
+	enoughAt := c.Now() + 4*second // In a shorter time, the writes of one stall are much of the goodput.
 	took := c.measureUntil("catching up", 150*second, func() bool {
 		for node := range 3 {
 			if disk := &c.Host(node).Disks[0]; c.Now() > disk.StalledUntil {
 				disk.StalledUntil = c.Now() + 180*ms
 			}
 		}
-		return inSync()
+		return inSync() && c.Now() >= enoughAt
 	})
 	c.wantUnder("the time until the ISR is whole", took, 150*second)
 	c.wantRate("goodput", writes.Figures().Rate, 90, 600*kB)
