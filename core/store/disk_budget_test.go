@@ -173,8 +173,8 @@ func checkNewJournalAsksForSpace(t testing.TB) error {
 	return nil
 }
 
-// newSmallJournalWorld returns a store with one partition, whose journal cannot grow because another store has found the
-// disk full.
+// newSmallJournalWorld returns a store with one partition, whose journal cannot grow because another store has found
+// the disk full.
 func newSmallJournalWorld(t testing.TB, chunkSize int64, checkpointAge event.Time) *world {
 	w := newWorld(t, 1)
 	w.cfg.ChunkSize, w.cfg.Reserve, w.cfg.DiskReserve, w.cfg.CheckpointAge = chunkSize, 16<<10, 1<<20, checkpointAge
