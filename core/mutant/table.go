@@ -518,6 +518,7 @@ func All() []Info {
 		{RetryAwaitedForever, "retry-awaited-forever", Simulator, "mixed"},
 		{RestartedLogTrusted, "restarted-log-trusted", Simulator, "dense"},
 		{LeaderTruncatesFollowerAhead, "leader-truncates-follower-ahead", Simulator, "dense"},
+		{TrimmedFollowerTruncated, "trimmed-follower-truncated", ReplicaTests, ""},
 		{IncompleteFollowerStays, "incomplete-follower-stays", ReplicaTests, ""},
 		{EarlierRunTrusted, "earlier-run-trusted", BrokerTests, ""},
 		{RestartedVoterTrusted, "restarted-voter-trusted", Simulator, "dense"},

@@ -198,12 +198,17 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 	}
 
 	isEmpty := r.log.Start() == r.log.End()
-	extends := f.Offset > end && (isEmpty || epoch == f.LastEpoch || epoch == f.PreviousEpoch && end <= f.PreviousEnd)
-	if extends {
+	// A follower that has deleted the records of its earlier epochs cannot name them, and none of them needs to match.
+	deleted := f.LogStart
+	if mutant.Enabled(mutant.TrimmedFollowerTruncated) {
+		deleted = 0
+	}
+	matches := isEmpty || end <= deleted || epoch == f.LastEpoch || epoch == f.PreviousEpoch && end <= f.PreviousEnd
+	if matches && f.Offset > end {
 		return electable || f.LogStart >= r.log.Start(), false
 	}
 	// Each log has records that the other lacks. Those of the later epoch have replaced the others.
-	return electable && !isEmpty && epoch < f.LastEpoch && r.hw <= f.PreviousEnd, false
+	return electable && !isEmpty && epoch < f.LastEpoch && r.hw <= max(f.PreviousEnd, deleted), false
 }
 
 // proposeYielding makes the pending proposal one to elect a follower that is ahead, and reports whether there is one.

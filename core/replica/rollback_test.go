@@ -95,6 +95,38 @@ func TestRollback_LeaderYieldsOnlyToASafeFollower(t *testing.T) {
 	}
 }
 
+func TestRollback_LeaderYieldsToATrimmedFollower(t *testing.T) {
+	if err := checkLeaderYieldsToATrimmedFollower(); err != nil {
+		t.Error(err)
+	}
+}
+
+// The leader has two records of epoch 1. The follower has records of epoch 3, and has deleted all before them.
+func checkLeaderYieldsToATrimmedFollower() error {
+	for name, c := range map[string]struct {
+		start, leaderHW int64
+		elr             event.NodeID
+		want            Rollback
+	}{
+		"member that continues the log":        {2, 2, 2, LeaderMayBeBehind},
+		"outsider that continues the log":      {2, 2, 3, LeaderMayBeBehind},
+		"member that has replaced the tail":    {1, 1, 2, LeaderMayBeBehind},
+		"outsider that lacks the tail":         {1, 1, 3, NoRollback},
+		"member that lacks a committed record": {1, 2, 2, NoRollback},
+	} {
+		isr, elr := []event.NodeID{1}, []event.NodeID{c.elr}
+		trimmed := logOf(3, 3)
+		trimmed.start = c.start
+		trimmed.flush(c.start)
+		leader := restarted(1, logOf(1, 1), c.leaderHW, isr, elr)
+		fetchOnce(leader, restarted(2, trimmed, c.start, isr, elr))
+		if got := leader.RollbackOf(2); got != c.want {
+			return fmt.Errorf("%s: got result %d, want %d", name, got, c.want)
+		}
+	}
+	return nil
+}
+
 func TestRollback_LeaderWaitsForEveryElectableReplica(t *testing.T) {
 	isr := []event.NodeID{1, 2, 3}
 	leader := restarted(1, logOf(1), 0, isr, nil)
