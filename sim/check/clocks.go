@@ -38,6 +38,7 @@ type clockProcess struct {
 	offsetMs         int64 // of the wall clock from the monotonic clock
 	steps            int   // of the wall clock, by more than a second
 	stepMs           int64 // the last one
+	beforeStepMs     int64 // offsetMs before it
 	asked            map[uint64]event.Time
 	slowestMs        int64 // the longest that another broker's clock has taken to arrive
 	heard            bool  // One has arrived.
@@ -85,7 +86,7 @@ func (c *clockChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
 		}
 	}
 	if stepMs := offsetMs - p.offsetMs; max(stepMs, -stepMs) > 1000 {
-		p.steps, p.stepMs = p.steps+1, stepMs
+		p.steps, p.stepMs, p.beforeStepMs = p.steps+1, stepMs, p.offsetMs
 	}
 	p.offsetMs = offsetMs
 	if _, ok := ev.Body.(*event.PeerClocks); ok {
@@ -129,7 +130,9 @@ func (c *clockChecker) Stepped(ev *event.Event, _ []event.Effect) {
 	}
 	if p.steps == 1 && max(p.stepMs, -p.stepMs) > 2*clockToleranceMs && ev.Now-p.began < clockProbation {
 		c.cl.Count(property.WrongClock)
-		if steadyMs := ev.Wall - p.stepMs; ev.Reached() > steadyMs+c.slackMs() || ev.Date() < steadyMs-c.slackMs() {
+		// A wall clock that stands still after the step leaves two ways to tell the time without that step.
+		byWall, byMonotonic := ev.Wall-p.stepMs, int64(ev.Now/event.Millisecond)+p.beforeStepMs
+		if ev.Reached() > max(byWall, byMonotonic)+c.slackMs() || ev.Date() < min(byWall, byMonotonic)-c.slackMs() {
 			c.failf(ev, "follows a recent step of its clock")
 		}
 	}

@@ -23,6 +23,18 @@ func (o undatedShard) Stepped(ev *event.Event, effects []event.Effect) {
 	o.Observer.Stepped(&changed, effects)
 }
 
+// After a step forward, the broker goes by its monotonic clock, and so does not stand still with the wall clock.
+func TestClocks_AFreezeAfterAStepIsNoViolation(t *testing.T) {
+	p := fault.Cluster(1)
+	for range 60 {
+		p.Ops = append(p.Ops, fault.Op{Do: workload.DoProduce, Acks: -1, Records: 1, Pause: 200 * event.Millisecond})
+	}
+	at := func(at event.Time) fault.Trigger { return fault.Trigger{Point: fault.AtEvent, Nth: 1, NotBefore: at} }
+	p.AddFaults(fault.Fault{Do: fault.DoClockJump, StepMs: 300_000, On: at(event.Second)},
+		fault.Fault{Do: fault.DoClockFreeze, For: 8 * event.Second, On: at(2 * event.Second)})
+	expectViolation(t, p, attachClocks(runOf(&p.Header)), "")
+}
+
 // The clock of broker 2 is an hour behind. Its second worker learns that from the first, which takes time.
 func TestClocks_EveryWorkerMustCorrectAClockThatIsBehind(t *testing.T) {
 	for name, c := range map[string]struct {
