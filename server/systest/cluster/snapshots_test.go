@@ -72,6 +72,34 @@ func TestRestoredLeader_ErasesNothing(t *testing.T) {
 	}
 }
 
+// The followers hold only a record of an epoch that the snapshot has none of, and do not yet know it to be committed.
+func TestRestoredLeader_YieldsToTrimmedFollowers(t *testing.T) {
+	t.Parallel()
+	brokers := start(t)
+	o := operator{t, brokers[0]}
+	o.run(0, "", "topic", "create", "orders")
+	o.awaitStatus()
+	o.writeParts("old")
+	leader := o.describe("orders").Leader
+	victim := brokers[leader-1]
+	victim.Kill(t)
+	victim.Start(t)
+	o.awaitStatus()
+	target.Until(t, timeout, "the preferred leader", func() bool { return o.describe("orders").Leader == leader })
+	copyFrozen(t, victim)
+	o.awaitStatus()
+	o.run(0, "", "topic", "delete-records", "orders", "--before", "100")
+	o.run(0, "new\n", "produce", "orders")
+
+	killTogether(t, brokers)
+	restoreCopy(t, victim, "")
+	startTogether(t, brokers)
+	target.Until(t, timeout, "the ISR", func() bool { return len(o.describe("orders").ISR) == members })
+	if got := o.run(0, "", "consume", "orders"); got != "new\n" {
+		t.Errorf("consumed %d records, want only the new one", strings.Count(got, "\n"))
+	}
+}
+
 // Two brokers start on old copies of their shards, and commit other records before the third returns.
 func TestNightly_DivergedReplicaIsKeptUntilReconciled(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "copies two data directories, and waits for the ISR to shrink")
