@@ -68,7 +68,8 @@ type ReplicaState struct {
 	Stream int32
 	Space  Space
 	// PreviousEpoch is the leader epoch before LastEpoch in the follower's log, and PreviousEnd its end offset. Both
-	// are 0 if there is none, or if the log has records of the current epoch.
+	// are 0 if there is none, or if the log has records of the current epoch. An empty log sets them only to show that
+	// it has had records since the last unclean election.
 	PreviousEpoch int32
 	PreviousEnd   int64
 	// Restarted is set if the follower has found the log at its start, and no leader has confirmed it yet.

@@ -532,6 +532,8 @@ const (
 	RestartedLogTrusted          // a leader serves the log that it has found at its start without comparing it
 	LeaderTruncatesFollowerAhead // a leader truncates a follower that has more records, instead of yielding to it
 	TrimmedFollowerTruncated     // the same, if that follower has deleted all records of its earlier epochs
+	UntrimmedFollowerTruncated   // the same, if that follower still has records that the leader has deleted
+	EmptyFollowerIgnored         // after an unclean election, a leader ignores that an empty follower is ahead
 	IncompleteFollowerStays      // a follower that has lost committed records stays in the ISR or the ELR
 	EarlierRunTrusted            // a broker on a snapshot from before its last start stays electable
 	RestartedVoterTrusted        // voters that have just started elect a leader without hearing the others

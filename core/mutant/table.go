@@ -519,6 +519,8 @@ func All() []Info {
 		{RestartedLogTrusted, "restarted-log-trusted", Simulator, "dense"},
 		{LeaderTruncatesFollowerAhead, "leader-truncates-follower-ahead", Simulator, "dense"},
 		{TrimmedFollowerTruncated, "trimmed-follower-truncated", ReplicaTests, ""},
+		{UntrimmedFollowerTruncated, "untrimmed-follower-truncated", ReplicaTests, ""},
+		{EmptyFollowerIgnored, "empty-follower-ignored", ReplicaTests, ""},
 		{IncompleteFollowerStays, "incomplete-follower-stays", ReplicaTests, ""},
 		{EarlierRunTrusted, "earlier-run-trusted", BrokerTests, ""},
 		{RestartedVoterTrusted, "restarted-voter-trusted", Simulator, "dense"},

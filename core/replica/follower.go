@@ -54,6 +54,10 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 			f.PreviousEpoch, f.PreviousEnd = epoch, end
 		}
 	}
+	unclean := r.assignment.UncleanEpoch
+	if r.cfg.DetectsRollback && f.LastEpoch < 0 && 0 < f.Offset && 0 < unclean && unclean <= r.log.LastEpoch() {
+		f.PreviousEpoch, f.PreviousEnd = r.log.LastEpoch(), f.Offset
+	}
 	return f, true
 }
 

@@ -35,10 +35,12 @@ var scriptedMutants = map[mutant.ID]string{
 
 // checkedMutants maps mutants that break no safety rule of a walk to the checks that kill them.
 var checkedMutants = map[mutant.ID]func() error{
-	mutant.TrimmedFollowerTruncated: checkLeaderYieldsToATrimmedFollower,
-	mutant.IncompleteFollowerStays:  checkIncompleteFollowerLeaves,
-	mutant.SilentFollowerStays:      checkSilentFollowerLeaves,
-	mutant.SlowFollowerNeverCounts:  checkSlowFollowerStaysWhileNeeded,
+	mutant.TrimmedFollowerTruncated:   checkLeaderYieldsToATrimmedFollower,
+	mutant.UntrimmedFollowerTruncated: checkLateFollowerTrimsAndLeads,
+	mutant.EmptyFollowerIgnored:       checkLeaderYieldsToAnEmptyFollower,
+	mutant.IncompleteFollowerStays:    checkIncompleteFollowerLeaves,
+	mutant.SilentFollowerStays:        checkSilentFollowerLeaves,
+	mutant.SlowFollowerNeverCounts:    checkSlowFollowerStaysWhileNeeded,
 }
 
 func TestMutants_AreFoundByWalks(t *testing.T) {

@@ -150,6 +150,13 @@ func (r *Replica) compareLog(p *peer, f *FetchState) (ahead bool) {
 	if mutant.Enabled(mutant.LeaderTruncatesFollowerAhead) {
 		ahead = false
 	}
+	if ahead && !proven && !r.isElectable(p.node) && f.LogStart < r.log.Start() {
+		// As the leader, it would serve deleted records. It adopts the log start from the response, and fetches again.
+		if mutant.Enabled(mutant.UntrimmedFollowerTruncated) {
+			return false
+		}
+		return true
+	}
 	ahead = ahead && (p.log.attempts < maxYieldAttempts || r.isYielding())
 	p.log.ahead, p.log.proven, p.log.brokerEpoch, p.log.done = ahead, proven, f.BrokerEpoch, !ahead
 	if r.unconfirmed {
@@ -169,7 +176,11 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 		return false, false
 	}
 	electable := r.isElectable(p.node)
-	mayHaveDiscardedRecords := a.UncleanEpoch > 0 && f.LastEpoch < a.UncleanEpoch ||
+	lastWritten := max(f.LastEpoch, f.PreviousEpoch) // An empty log reports the epoch of its last deleted record.
+	if mutant.Enabled(mutant.EmptyFollowerIgnored) {
+		lastWritten = f.LastEpoch
+	}
+	mayHaveDiscardedRecords := a.UncleanEpoch > 0 && lastWritten < a.UncleanEpoch ||
 		!electable && (a.Recovering || slices.Contains(a.Adding, p.node))
 	if mayHaveDiscardedRecords {
 		return false, false
@@ -203,9 +214,11 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 	if mutant.Enabled(mutant.TrimmedFollowerTruncated) {
 		deleted = 0
 	}
-	matches := isEmpty || end <= deleted || epoch == f.LastEpoch || epoch == f.PreviousEpoch && end <= f.PreviousEnd
+	// It names only two epochs. If it has more after end, its high watermark shows that nothing before is missing.
+	matches := isEmpty || end <= deleted || epoch == f.LastEpoch ||
+		end <= f.PreviousEnd && (epoch == f.PreviousEpoch || end <= f.HighWatermark)
 	if matches && f.Offset > end {
-		return electable || f.LogStart >= r.log.Start(), false
+		return electable || f.HighWatermark >= r.log.Start(), false // It deletes only records below that watermark.
 	}
 	// Each log has records that the other lacks. Those of the later epoch have replaced the others.
 	return electable && !isEmpty && epoch < f.LastEpoch && r.hw <= max(f.PreviousEnd, deleted), false

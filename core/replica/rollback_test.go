@@ -51,6 +51,9 @@ func TestRollback_LeaderYieldsOnlyToASafeFollower(t *testing.T) {
 		{name: "committed records", leader: epochs{1}, follower: epochs{1, 1}, followerHW: 2, want: LeaderRolledBack},
 		{name: "outsider with a later epoch", leader: epochs{1}, follower: epochs{1, 1, 3}, outside: true,
 			want: LeaderMayBeBehind},
+		{name: "outsider with two later epochs", leader: epochs{1}, follower: epochs{1, 2, 3}, followerHW: 1,
+			outside: true, want: LeaderMayBeBehind},
+		{name: "outsider that may have replaced the tail", leader: epochs{1}, follower: epochs{2, 3}, outside: true},
 		{name: "outsider that lacks the leader's tail", leader: epochs{1, 1}, follower: epochs{1, 3, 3}, outside: true},
 		{name: "member that has replaced that tail", leader: epochs{1, 1}, follower: epochs{1, 3},
 			want: LeaderMayBeBehind},
@@ -95,10 +98,67 @@ func TestRollback_LeaderYieldsOnlyToASafeFollower(t *testing.T) {
 	}
 }
 
-func TestRollback_LeaderYieldsToATrimmedFollower(t *testing.T) {
-	if err := checkLeaderYieldsToATrimmedFollower(); err != nil {
-		t.Error(err)
+func TestRollback_DeletedRecordsHideNoFollower(t *testing.T) {
+	for _, check := range []func() error{
+		checkLeaderYieldsToATrimmedFollower, checkLeaderYieldsToAnEmptyFollower, checkLateFollowerTrimsAndLeads,
+	} {
+		if err := check(); err != nil {
+			t.Error(err)
+		}
 	}
+}
+
+// emptiedLog has no records, but still knows the epoch of the last one, as the store's log does.
+type emptiedLog struct {
+	*memLog
+	epoch int32
+}
+
+func (l emptiedLog) LastEpoch() int32 { return l.epoch }
+
+// There was an unclean election in epoch 3. The follower has since deleted all of its records, up to offset 5.
+func checkLeaderYieldsToAnEmptyFollower() error {
+	for lastEpoch, want := range map[int32]Rollback{2: NoRollback, 6: LeaderRolledBack} {
+		start := func(self event.NodeID, l Log, hw int64) *Replica {
+			r := New(Config{Self: self, Lag: 2 * event.Second, DetectsRollback: true}, l, hw)
+			r.SetUnconfirmed()
+			r.Assign(0, event.Assignment{
+				Leader: 1, LeaderEpoch: 9, UncleanEpoch: 3, LeaderBrokerEpoch: 1,
+				Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1, 2},
+				Limits: event.TopicLimits{MinInsyncReplicas: 2},
+			}, int64(self))
+			return r
+		}
+		leader := start(1, logOf(6, 6), 2)
+		fetchOnce(leader, start(2, emptiedLog{&memLog{start: 5, flushed: 5}, lastEpoch}, 5))
+		if got := leader.RollbackOf(2); got != want {
+			return fmt.Errorf("empty follower of epoch %d: got result %d, want %d", lastEpoch, got, want)
+		}
+	}
+	return nil
+}
+
+// The leader has deleted its first record. A follower outside the ISR still has it, and one that the leader lacks.
+func checkLateFollowerTrimsAndLeads() error {
+	logFrom1 := func(epochs ...int32) *memLog {
+		l := logOf(epochs...)
+		l.start = 1
+		l.flush(1)
+		return l
+	}
+	isr := []event.NodeID{1, 3}
+	leader := restarted(1, logFrom1(1), 2, isr, nil)
+	fetchOnce(leader, restarted(3, logFrom1(1), 2, isr, nil))
+	resp := fetchOnce(leader, restarted(2, logOf(1, 1, 1), 2, isr, nil))
+	if resp.Code != event.CodeOffsetNotAvailable || resp.LogStart != 1 || leader.IsComparing() {
+		return fmt.Errorf("got %+v and comparing %t, want the follower to keep its records, and the leader to serve",
+			resp, leader.IsComparing())
+	}
+	fetchOnce(leader, restarted(2, logFrom1(1, 1), 2, isr, nil))
+	if got := leader.RollbackOf(2); got != LeaderMayBeBehind {
+		return fmt.Errorf("got result %d after the follower's deletion, want the leader to yield", got)
+	}
+	return nil
 }
 
 // The leader has two records of epoch 1. The follower has records of epoch 3, and has deleted all before them.

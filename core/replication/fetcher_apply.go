@@ -111,6 +111,9 @@ func (s *Set) applyFetchResponse(
 			s.resetLog(p, whole.Offset, s.producerSnapshot(p, whole.Offset, capacity), out)
 			return s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
 		}
+		if resp.Code == event.CodeOffsetNotAvailable && resp.LeaderEpoch == p.replica.Epoch() {
+			s.followLogStart(p, resp.LogStart, out) // A leader that is behind this replica may wait for that to yield.
+		}
 		if resp.Code != event.CodeNone || resp.Offset == p.Log().End() {
 			out.Hit("shard/fetch-refused")
 			p.retryAt = s.now + fetchBackoff

@@ -100,6 +100,35 @@ func TestRestoredLeader_YieldsToTrimmedFollowers(t *testing.T) {
 	}
 }
 
+// The leader has deleted records when the only replica with the last one returns.
+func TestNightly_RestoredLeaderYieldsToAnUntrimmedFollower(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "copies two data directories, and waits for the ISR to shrink")
+	brokers := start(t)
+	o := operator{t, brokers[0]}
+	o.run(0, "", "topic", "create", "orders")
+	o.awaitStatus()
+	o.writeParts("old")
+	for _, b := range brokers[:2] {
+		copyFrozen(t, b)
+		o.awaitStatus()
+	}
+	o.run(0, "new\n", "produce", "orders")
+	killTogether(t, brokers)
+	for _, b := range brokers[:2] {
+		restoreCopy(t, b, "shard-*")
+	}
+	startTogether(t, brokers[:2])
+	target.Until(t, timeout, "an ISR of two", func() bool { return len(o.describe("orders").ISR) == 2 })
+	o.awaitOutput(t, "old 3", "consume", "orders")
+	o.run(0, "", "topic", "delete-records", "orders", "--before", "75")
+
+	brokers[2].Start(t)
+	target.Until(t, timeout, "the ISR", func() bool { return len(o.describe("orders").ISR) == members })
+	if got := o.run(0, "", "consume", "orders"); got != strings.Repeat("old 3\n", 25)+"new\n" {
+		t.Errorf("consumed %q, want the last 25 old records and the new one", got)
+	}
+}
+
 // Two brokers start on old copies of their shards, and commit other records before the third returns.
 func TestNightly_DivergedReplicaIsKeptUntilReconciled(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "copies two data directories, and waits for the ISR to shrink")
