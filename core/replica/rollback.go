@@ -26,14 +26,20 @@ const MaxComparisonTime = 3 * event.Second
 // it has fenced, and the leader serves no client while it tries.
 const maxYieldAttempts = 16
 
+// maxTrimRequests limits the responses in a leader epoch that ask one follower to adopt the log start before it leads.
+// A follower of an earlier release never does, and could then not rejoin the ISR of an idle partition. The limit takes
+// about ten seconds to reach.
+const maxTrimRequests = 500
+
 // comparison is what the leader has learned from comparing a follower's log with its own.
 type comparison struct {
 	done bool // The follower is not ahead.
 	// ahead is set while the leader tries to have the follower elected, in the incarnation brokerEpoch.
-	ahead       bool
-	brokerEpoch int64
-	proven      bool // The follower knows that records which the leader lacks are committed.
-	attempts    int
+	ahead        bool
+	brokerEpoch  int64
+	proven       bool // The follower knows that records which the leader lacks are committed.
+	attempts     int
+	trimRequests int
 	// incomplete is set while a member of the ISR or the ELR lacks committed records.
 	incomplete bool
 }
@@ -142,7 +148,7 @@ func (r *Replica) isElectable(n event.NodeID) bool {
 
 // compareLog records how the log of follower p compares with the leader's. It reports whether the follower is ahead,
 // and must keep its records.
-func (r *Replica) compareLog(p *peer, f *FetchState) (ahead bool) {
+func (r *Replica) compareLog(p *peer, f *FetchState) bool {
 	if !r.cfg.DetectsRollback || p.isFuture() {
 		return false
 	}
@@ -150,20 +156,23 @@ func (r *Replica) compareLog(p *peer, f *FetchState) (ahead bool) {
 	if mutant.Enabled(mutant.LeaderTruncatesFollowerAhead) {
 		ahead = false
 	}
+	keeps := false
 	if ahead && !proven && !r.isElectable(p.node) && f.LogStart < r.log.Start() {
 		// As the leader, it would serve deleted records. It adopts the log start from the response, and fetches again.
-		if mutant.Enabled(mutant.UntrimmedFollowerTruncated) {
-			return false
-		}
-		return true
+		ahead, keeps = false, p.log.trimRequests < maxTrimRequests
+		p.log.trimRequests++
+	}
+	if mutant.Enabled(mutant.UntrimmedFollowerTruncated) {
+		keeps = false
 	}
 	ahead = ahead && (p.log.attempts < maxYieldAttempts || r.isYielding())
-	p.log.ahead, p.log.proven, p.log.brokerEpoch, p.log.done = ahead, proven, f.BrokerEpoch, !ahead
+	keeps = keeps || ahead
+	p.log.ahead, p.log.proven, p.log.brokerEpoch, p.log.done = ahead, proven, f.BrokerEpoch, !keeps
 	if r.unconfirmed {
 		r.confirmByFollowers()
 		r.advanceHW()
 	}
-	return ahead
+	return keeps
 }
 
 // isAhead reports whether follower p has records that the leader lacks and that may be committed, and whether it can

@@ -108,6 +108,19 @@ func TestRollback_DeletedRecordsHideNoFollower(t *testing.T) {
 	}
 }
 
+func TestRollback_LeaderStopsWaitingForATrim(t *testing.T) {
+	l, isr := logOf(1), []event.NodeID{1, 3}
+	l.start = 1
+	l.flush(1)
+	leader, follower := restarted(1, l, 2, isr, nil), restarted(2, logOf(1, 1, 1), 2, isr, nil)
+	for range maxTrimRequests {
+		fetchOnce(leader, follower)
+	}
+	if resp := fetchOnce(leader, follower); !resp.Diverging || leader.RollbackOf(2) != NoRollback {
+		t.Errorf("got %+v for a follower that keeps deleted records, want it truncated", resp)
+	}
+}
+
 // emptiedLog has no records, but still knows the epoch of the last one, as the store's log does.
 type emptiedLog struct {
 	*memLog
