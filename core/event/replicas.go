@@ -67,9 +67,10 @@ type ReplicaState struct {
 	// 0, the leader continues at Offset.
 	Stream int32
 	Space  Space
-	// PreviousEpoch is the leader epoch before LastEpoch in the follower's log, and PreviousEnd its end offset. Both
-	// are 0 if there is none, or if the log has records of the current epoch. An empty log sets them only to show that
-	// it has had records since the last unclean election.
+	// PreviousEpoch is the leader epoch before LastEpoch in the follower's log, and PreviousEnd its end offset. If the
+	// leader has sent a DivergingEpoch with CodeOffsetNotAvailable, it is at most that epoch. Both are 0 if there is
+	// none, or if the log has records of the current epoch. An empty log sets them only to show that it has had records
+	// since the last unclean election.
 	PreviousEpoch int32
 	PreviousEnd   int64
 	// Restarted is set if the follower has found the log at its start, and no leader has confirmed it yet.

@@ -532,7 +532,9 @@ const (
 	RestartedLogTrusted          // a leader serves the log that it has found at its start without comparing it
 	LeaderTruncatesFollowerAhead // a leader truncates a follower that has more records, instead of yielding to it
 	TrimmedFollowerTruncated     // the same, if that follower has deleted all records of its earlier epochs
-	UntrimmedFollowerTruncated   // the same, if that follower still has records that the leader has deleted
+	UndecidedFollowerTruncated   // the same, if the leader needs a second fetch to decide
+	LeaderKeepsDeletedRecords    // a restored leader serves records that its followers have deleted
+	DivergedFollowerTrims        // a follower with other records takes all below its leader's log start as committed
 	EmptyFollowerIgnored         // after an unclean election, a leader ignores that an empty follower is ahead
 	IncompleteFollowerStays      // a follower that has lost committed records stays in the ISR or the ELR
 	EarlierRunTrusted            // a broker on a snapshot from before its last start stays electable

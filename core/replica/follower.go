@@ -50,7 +50,11 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 	}}
 	f.Restarted = r.unconfirmed || r.restarted && 0 <= f.LastEpoch && f.LastEpoch < f.LeaderEpoch
 	if r.cfg.DetectsRollback && 0 < f.LastEpoch && f.LastEpoch < f.LeaderEpoch {
-		if epoch, end := r.log.EndOffsetFor(f.LastEpoch - 1); epoch >= 0 && end > 0 {
+		previous := f.LastEpoch - 1
+		if r.askedEpoch >= 0 {
+			previous = min(previous, r.askedEpoch)
+		}
+		if epoch, end := r.log.EndOffsetFor(previous); epoch >= 0 && end > 0 {
 			f.PreviousEpoch, f.PreviousEnd = epoch, end
 		}
 	}
@@ -113,6 +117,9 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 	switch {
 	case resp.Code == event.CodeOffsetOutOfRange && (resp.LogStart >= r.log.End() || r.MayDiscardCommitted()):
 		return FetchDecision{Action: Reset, To: resp.LogStart}
+	case resp.Code == event.CodeOffsetNotAvailable && resp.Diverging:
+		r.prepareComparison(&resp)
+		return FetchDecision{Reason: "the leader may be behind this replica"}
 	case resp.Code != event.CodeNone:
 		return FetchDecision{Reason: "error response"}
 	case resp.Diverging:

@@ -71,6 +71,11 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 	}
 	if r.compareLog(p, &f) {
 		resp.Code = event.CodeOffsetNotAvailable
+		if !p.log.ahead || f.LogStart < r.log.Start() { // See prepareComparison.
+			resp.Diverging = true
+			resp.DivergingEpoch, resp.DivergingEnd = r.log.EndOffsetFor(f.LastEpoch)
+			resp.DivergingEnd = max(resp.DivergingEnd, r.log.Start())
+		}
 		return resp
 	}
 	if f.Offset < r.log.Start() || r.mayHaveDeletedOtherRecords(p, f) {

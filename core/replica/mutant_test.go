@@ -36,7 +36,9 @@ var scriptedMutants = map[mutant.ID]string{
 // checkedMutants maps mutants that break no safety rule of a walk to the checks that kill them.
 var checkedMutants = map[mutant.ID]func() error{
 	mutant.TrimmedFollowerTruncated:   checkLeaderYieldsToATrimmedFollower,
-	mutant.UntrimmedFollowerTruncated: checkLateFollowerTrimsAndLeads,
+	mutant.UndecidedFollowerTruncated: checkEveryLateFollower,
+	mutant.LeaderKeepsDeletedRecords:  checkEveryDeletion,
+	mutant.DivergedFollowerTrims:      checkEveryLateFollower,
 	mutant.EmptyFollowerIgnored:       checkLeaderYieldsToAnEmptyFollower,
 	mutant.IncompleteFollowerStays:    checkIncompleteFollowerLeaves,
 	mutant.SilentFollowerStays:        checkSilentFollowerLeaves,

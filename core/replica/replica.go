@@ -106,6 +106,8 @@ type Replica struct {
 	// Follower state.
 	divergedAt        int64 // see Divergence
 	leaderBrokerEpoch int64 // from the first response in this leader epoch; -1 until then
+	askedEpoch        int32 // the epoch whose end the leader has asked for, or -1; see prepareComparison
+	dueLogStart       int64 // see DueLogStart
 	leaderRestarted   bool  // within its epoch (REPL16); fetching stops until the next epoch
 }
 

@@ -15,7 +15,7 @@ import (
 //     caught up with a leader. A leader with an unconfirmed log serves no client until it has compared that log with
 //     those of the other replicas, or MaxComparisonTime has passed.
 //  2. A leader does not truncate a follower that is ahead: one that has all committed records of the leader, and may
-//     have more. It asks the controller to elect that follower instead.
+//     have more or has deleted more. It asks the controller to elect that follower instead.
 //  3. A leader removes a follower from the ISR and the ELR as soon as it sees that it lacks committed records.
 
 // MaxComparisonTime is how long a leader with an unconfirmed log waits for replicas that do not fetch. It covers
@@ -26,20 +26,30 @@ const MaxComparisonTime = 3 * event.Second
 // it has fenced, and the leader serves no client while it tries.
 const maxYieldAttempts = 16
 
-// maxTrimRequests limits the responses in a leader epoch that ask one follower to adopt the log start before it leads.
-// A follower of an earlier release never does, and could then not rejoin the ISR of an idle partition. The limit takes
-// about ten seconds to reach.
-const maxTrimRequests = 500
+// maxUndecidedFetches limits how often, in a leader epoch, the leader asks one follower for more about its log. A
+// follower of an earlier release ignores that, and could then not rejoin the ISR of an idle partition.
+const maxUndecidedFetches = 500
+
+// standing is how the log of a follower compares with the leader's.
+type standing uint8
+
+const (
+	notAhead standing = iota
+	// undecided means that the follower must fetch again first, after the steps of prepareComparison.
+	undecided
+	ahead
+	provenAhead // The follower knows that records which the leader lacks are committed.
+)
 
 // comparison is what the leader has learned from comparing a follower's log with its own.
 type comparison struct {
 	done bool // The follower is not ahead.
 	// ahead is set while the leader tries to have the follower elected, in the incarnation brokerEpoch.
-	ahead        bool
-	brokerEpoch  int64
-	proven       bool // The follower knows that records which the leader lacks are committed.
-	attempts     int
-	trimRequests int
+	ahead       bool
+	brokerEpoch int64
+	proven      bool // The follower knows that records which the leader lacks are committed.
+	attempts    int
+	undecided   int // fetches with that standing
 	// incomplete is set while a member of the ISR or the ELR lacks committed records.
 	incomplete bool
 }
@@ -146,28 +156,29 @@ func (r *Replica) isElectable(n event.NodeID) bool {
 	return slices.Contains(r.assignment.ISR, n) || slices.Contains(r.assignment.ELR, n)
 }
 
-// compareLog records how the log of follower p compares with the leader's. It reports whether the follower is ahead,
-// and must keep its records.
+// compareLog records how the log of follower p compares with the leader's. It reports whether the follower may be
+// ahead, and must keep its records.
 func (r *Replica) compareLog(p *peer, f *FetchState) bool {
 	if !r.cfg.DetectsRollback || p.isFuture() {
 		return false
 	}
-	ahead, proven := r.isAhead(p, f)
+	s := r.standingOf(p, f)
 	if mutant.Enabled(mutant.LeaderTruncatesFollowerAhead) {
-		ahead = false
+		s = notAhead
 	}
 	keeps := false
-	if ahead && !proven && !r.isElectable(p.node) && f.LogStart < r.log.Start() {
-		// As the leader, it would serve deleted records. It adopts the log start from the response, and fetches again.
-		ahead, keeps = false, p.log.trimRequests < maxTrimRequests
-		p.log.trimRequests++
+	if s == undecided && p.log.undecided < maxUndecidedFetches {
+		keeps = true
+		p.log.undecided++
 	}
-	if mutant.Enabled(mutant.UntrimmedFollowerTruncated) {
+	if mutant.Enabled(mutant.UndecidedFollowerTruncated) {
 		keeps = false
 	}
-	ahead = ahead && (p.log.attempts < maxYieldAttempts || r.isYielding())
-	keeps = keeps || ahead
-	p.log.ahead, p.log.proven, p.log.brokerEpoch, p.log.done = ahead, proven, f.BrokerEpoch, !keeps
+	p.log.ahead = s >= ahead && (p.log.attempts < maxYieldAttempts || r.isYielding())
+	keeps = keeps || p.log.ahead
+	// A follower that has deleted more is ahead once it has copied the leader's last records.
+	catchesUp := r.hasDeletedMore(f) && f.Offset < r.log.End()
+	p.log.proven, p.log.brokerEpoch, p.log.done = s == provenAhead, f.BrokerEpoch, !keeps && !catchesUp
 	if r.unconfirmed {
 		r.confirmByFollowers()
 		r.advanceHW()
@@ -175,14 +186,23 @@ func (r *Replica) compareLog(p *peer, f *FetchState) bool {
 	return keeps
 }
 
-// isAhead reports whether follower p has records that the leader lacks and that may be committed, and whether it can
-// lead without the loss of any that are. proven is set if the follower knows that those records are committed.
+// hasDeletedMore reports whether the leader has records that a follower has deleted. Followers delete only what an
+// earlier leader has, so this one would serve them again.
+func (r *Replica) hasDeletedMore(f *FetchState) bool {
+	if mutant.Enabled(mutant.LeaderKeepsDeletedRecords) {
+		return false
+	}
+	return f.LogStart > r.log.Start()
+}
+
+// standingOf compares the log of follower p with the leader's. The follower is ahead if the leader lacks records of it
+// that may be committed, or a deletion, and if it can lead without the loss of any committed record.
 //
 // A leader cannot tell whether its own disk was restored, so the follower must be a safe choice even if it was not.
-func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
+func (r *Replica) standingOf(p *peer, f *FetchState) standing {
 	a := &r.assignment
 	if f.LastEpoch == a.LeaderEpoch { // The follower has its last record from this leader.
-		return false, false
+		return notAhead
 	}
 	electable := r.isElectable(p.node)
 	lastWritten := max(f.LastEpoch, f.PreviousEpoch) // An empty log reports the epoch of its last deleted record.
@@ -192,7 +212,7 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 	mayHaveDiscardedRecords := a.UncleanEpoch > 0 && lastWritten < a.UncleanEpoch ||
 		!electable && (a.Recovering || slices.Contains(a.Adding, p.node))
 	if mayHaveDiscardedRecords {
-		return false, false
+		return notAhead
 	}
 
 	// The logs have nothing in common from offset end on.
@@ -209,12 +229,12 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 	isLate := f.Restarted && !electable && f.LastEpoch >= 0 && (!r.wasInSync || f.LastEpoch < r.inSyncSince)
 	switch {
 	case r.hw > end || !electable && (hasLaterEpoch || f.Flushed < end):
-		return false, false // The follower may lack committed records.
+		return notAhead // The follower may lack committed records.
 	case f.HighWatermark > end:
-		return true, true
+		return provenAhead
 	case !r.unconfirmed && !isLate || hasLaterEpoch || r.log.End() > r.epochStart:
 		// Without a proof, the leader does not give up records that it may have acknowledged with acks=1.
-		return false, false
+		return notAhead
 	}
 
 	isEmpty := r.log.Start() == r.log.End()
@@ -223,15 +243,41 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 	if mutant.Enabled(mutant.TrimmedFollowerTruncated) {
 		deleted = 0
 	}
-	// It names only two epochs. If it has more after end, its high watermark shows that nothing before is missing.
-	matches := isEmpty || end <= deleted || epoch == f.LastEpoch ||
-		end <= f.PreviousEnd && (epoch == f.PreviousEpoch || end <= f.HighWatermark)
-	if matches && f.Offset > end {
-		return electable || f.HighWatermark >= r.log.Start(), false // It deletes only records below that watermark.
+	hasWholeLog := end <= deleted || epoch == f.LastEpoch || epoch == f.PreviousEpoch && end <= f.PreviousEnd ||
+		isEmpty && (electable || end <= f.HighWatermark)
+	extends := hasWholeLog && (f.Offset > end || f.Offset == end && r.hasDeletedMore(f))
+	switch {
+	case extends && !electable && f.LogStart < r.log.Start():
+		return undecided // As the leader, it would serve deleted records.
+	case extends:
+		return ahead
+	case !electable && 0 <= epoch && epoch < f.PreviousEpoch && end <= f.PreviousEnd:
+		return undecided // It has named only epochs that follow the leader's last.
+	case electable && !isEmpty && epoch < f.LastEpoch && r.hw <= max(f.PreviousEnd, deleted):
+		return ahead // Each log has records that the other lacks. Those of the later epoch have replaced the others.
 	}
-	// Each log has records that the other lacks. Those of the later epoch have replaced the others.
-	return electable && !isEmpty && epoch < f.LastEpoch && r.hw <= max(f.PreviousEnd, deleted), false
+	return notAhead
 }
+
+// prepareComparison handles the response of a leader that may be behind this follower, which names where its own log
+// ends. The next fetch says where that epoch ends here. If this log contains the leader's, the records that the leader
+// has deleted are committed, and this follower deletes them too.
+func (r *Replica) prepareComparison(resp *FetchResponse) {
+	epoch, end := r.log.EndOffsetFor(resp.DivergingEpoch)
+	contains := epoch >= 0 && epoch == resp.DivergingEpoch && end >= resp.DivergingEnd
+	if mutant.Enabled(mutant.DivergedFollowerTrims) {
+		contains = true
+	}
+	if contains {
+		r.setHW(max(r.hw, min(resp.LogStart, r.log.End())))
+	}
+	r.askedEpoch, r.dueLogStart = resp.DivergingEpoch, min(resp.LogStart, r.hw)
+	r.checkInvariants()
+}
+
+// DueLogStart returns the log start offset that this follower must adopt before its next fetch, or 0. It is at most the
+// high watermark.
+func (r *Replica) DueLogStart() int64 { return r.dueLogStart }
 
 // proposeYielding makes the pending proposal one to elect a follower that is ahead, and reports whether there is one.
 // A follower that is not electable comes last, because one that is may be ahead of it too.
@@ -291,7 +337,7 @@ type Rollback uint8
 // The results of a comparison.
 const (
 	NoRollback         Rollback = iota
-	LeaderMayBeBehind           // The follower has more records, which a crash of the leader can explain as well.
+	LeaderMayBeBehind           // The follower has more records or has deleted more, which a crash can explain too.
 	LeaderRolledBack            // The follower has committed records that the leader lacks.
 	FollowerRolledBack          // The follower is electable, but lacks committed records.
 )

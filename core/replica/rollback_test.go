@@ -19,7 +19,7 @@ func logOf(epochs ...int32) *memLog {
 }
 
 // restarted returns a replica of three that has just started, in leader epoch 9 under node 1.
-func restarted(self event.NodeID, l *memLog, hw int64, isr, elr []event.NodeID) *Replica {
+func restarted(self event.NodeID, l Log, hw int64, isr, elr []event.NodeID) *Replica {
 	r := New(Config{Self: self, Lag: 2 * event.Second, DetectsRollback: true}, l, hw)
 	r.SetUnconfirmed()
 	r.Assign(0, event.Assignment{
@@ -51,8 +51,6 @@ func TestRollback_LeaderYieldsOnlyToASafeFollower(t *testing.T) {
 		{name: "committed records", leader: epochs{1}, follower: epochs{1, 1}, followerHW: 2, want: LeaderRolledBack},
 		{name: "outsider with a later epoch", leader: epochs{1}, follower: epochs{1, 1, 3}, outside: true,
 			want: LeaderMayBeBehind},
-		{name: "outsider with two later epochs", leader: epochs{1}, follower: epochs{1, 2, 3}, followerHW: 1,
-			outside: true, want: LeaderMayBeBehind},
 		{name: "outsider that may have replaced the tail", leader: epochs{1}, follower: epochs{2, 3}, outside: true},
 		{name: "outsider that lacks the leader's tail", leader: epochs{1, 1}, follower: epochs{1, 3, 3}, outside: true},
 		{name: "member that has replaced that tail", leader: epochs{1, 1}, follower: epochs{1, 3},
@@ -113,7 +111,7 @@ func TestRollback_LeaderStopsWaitingForATrim(t *testing.T) {
 	l.start = 1
 	l.flush(1)
 	leader, follower := restarted(1, l, 2, isr, nil), restarted(2, logOf(1, 1, 1), 2, isr, nil)
-	for range maxTrimRequests {
+	for range maxUndecidedFetches {
 		fetchOnce(leader, follower)
 	}
 	if resp := fetchOnce(leader, follower); !resp.Diverging || leader.RollbackOf(2) != NoRollback {

@@ -106,6 +106,7 @@ func (r *Replica) transitionTo(now event.Time, role Role, reason string) {
 	r.pendingISR.reset()
 	r.handover = handover{}
 	r.leaderBrokerEpoch, r.leaderRestarted = -1, false
+	r.askedEpoch, r.dueLogStart = -1, 0
 	if mutant.Enabled(mutant.ReplicaOldReports) {
 		return
 	}

@@ -331,6 +331,10 @@ func (p *Partition) endStream() {
 // nextPosition returns what follower p asks its leader for: records, producer state, a repair or a reset. wait is true
 // if local I/O must finish first, and ok is false if p must not fetch.
 func (s *Set) nextPosition(p *Partition, out *event.Buf) (next event.ReplicaState, wait, ok bool) {
+	awaitsTrim := s.trimToLead(p, out)
+	if awaitsTrim {
+		return next, true, true
+	}
 	fetch, ok := p.replica.NextFetch()
 	if ok && len(p.stored.Damaged()) > 0 && s.safeToRepair(p) {
 		s.repairProducerState(p, out)

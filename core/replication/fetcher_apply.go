@@ -111,8 +111,9 @@ func (s *Set) applyFetchResponse(
 			s.resetLog(p, whole.Offset, s.producerSnapshot(p, whole.Offset, capacity), out)
 			return s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
 		}
-		if resp.Code == event.CodeOffsetNotAvailable && resp.LeaderEpoch == p.replica.Epoch() {
-			s.followLogStart(p, resp.LogStart, out) // A leader that is behind this replica may wait for that to yield.
+		if resp.Code == event.CodeOffsetNotAvailable && resp.Diverging {
+			out.Hit("shard/follower-prepares-comparison")
+			s.notifyProgress(p, out) // The high watermark may have advanced.
 		}
 		if resp.Code != event.CodeNone || resp.Offset == p.Log().End() {
 			out.Hit("shard/fetch-refused")

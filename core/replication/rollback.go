@@ -35,6 +35,18 @@ func (s *Set) onRollback(p *Partition, n event.NodeID, result replica.Rollback, 
 	s.isr.nextCheck = min(s.isr.nextCheck, s.now)
 }
 
+// trimToLead deletes the records that follower p must not have when its leader yields to it. It reports whether p must
+// wait for that before it fetches, because the leader gives up after a number of fetches with the old log start.
+func (s *Set) trimToLead(p *Partition, out *event.Buf) (wait bool) {
+	start := p.followableStart(p.replica.DueLogStart())
+	if start <= p.Log().Start() || s.isImpaired(p) {
+		return false
+	}
+	out.Hit("shard/follower-trims-to-lead")
+	p.retryAt = s.now + fetchBackoff
+	return s.advanceLogStart(p, start, out) != TrimAwaitsRepair
+}
+
 // expireComparisons lets the leaders serve that have waited too long for another replica. Unlike the ISR check, it also
 // runs while the controller does not respond.
 func (s *Set) expireComparisons(out *event.Buf) {

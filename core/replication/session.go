@@ -167,6 +167,9 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 	rollback := p.replica.RollbackOf(id)
 	a := p.replica.OnFollowerFetch(replica.FetchState{Node: id, BrokerEpoch: f.brokerEpoch, ReplicaState: *st})
 	if result := p.replica.RollbackOf(id); result != rollback {
+		if result == replica.LeaderMayBeBehind && st.Offset == p.Log().End() && st.LogStart > p.Log().Start() {
+			out.Hit("shard/follower-has-deleted-more")
+		}
 		s.onRollback(p, id, result, out)
 	}
 	if p.replica.FollowerFlushed(id) > flushed {
@@ -183,7 +186,7 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 			p.describeLogStart(&a.ReplicaResponse)
 		}
 		mayReset := a.DivergingEpoch < 0 || p.replica.Assignment().Recovering || id != f.node
-		if a.Code == event.CodeOffsetOutOfRange || a.Diverging && mayReset {
+		if a.Code == event.CodeOffsetOutOfRange || a.Code == event.CodeNone && mayReset {
 			if f.readyBytes < fetchMaxBytes {
 				a.Producers = s.producerSnapshot(p, a.LogStart, s.store.MaxBatch())
 				f.readyBytes += len(a.Producers)

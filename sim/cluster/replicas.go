@@ -156,17 +156,24 @@ func (cl *Cluster) describePartitionLag(t *metadata.Topic, p *metadata.Partition
 	return nil
 }
 
-// describeDamagedLag is describePartitionLag for a damaged partition. If no replica has detected the damage, the
-// leader must still learn the high watermark of earlier epochs before the final reads.
+// describeDamagedLag is describePartitionLag for a damaged partition. Its leader must still serve clients before the
+// final reads. If no replica has detected the damage, it must also learn the high watermark of earlier epochs.
 func (cl *Cluster) describeDamagedLag(tp event.TP, p *metadata.Partition) lag {
+	if p.Leader == metadata.NoLeader {
+		return nil
+	}
+	leader, ok := cl.Replica(p.Leader, tp)
+	if ok && leader.Replica.IsComparing() { // A damaged follower reports no position, so this takes the whole wait.
+		cl.Hit("world/final-read-awaits-comparison")
+		return lagf("has leader %d, which still compares its log with those of the other replicas", p.Leader)
+	}
 	knows := func(n event.NodeID) bool {
 		held, ok := cl.Replica(n, tp)
 		return !ok || len(held.Damage) > 0
 	}
-	if p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Replicas, knows) {
+	if !ok || slices.ContainsFunc(p.Replicas, knows) {
 		return nil
 	}
-	leader, _ := cl.Replica(p.Leader, tp)
 	if _, code := leader.Replica.LatestOffset(); code != event.CodeNone {
 		cl.Hit("world/final-read-awaits-damaged-leader")
 		return lagf("has leader %d, which does not know the high watermark yet", p.Leader)

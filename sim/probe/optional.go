@@ -4,6 +4,7 @@ package probe
 var Optional = map[string]string{
 	"check/halt-cleared-by-power-loss":       "rare; the witness of a plan in sim/regress",
 	"world/final-read-awaits-damaged-leader": "rare; the witness of a plan in sim/regress",
+	"world/final-read-awaits-comparison":     "rare; the witness of a plan in sim/regress",
 	"world/only-durable-slot-spared":         "rare; the witness of a plan in sim/regress",
 	"world/slot-of-hidden-store-spared":      "rare; the witness of a plan in sim/regress",
 	"world/pause-outlasts-catch-up":          "rare; the witness of a plan in sim/regress",

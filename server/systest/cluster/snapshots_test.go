@@ -100,6 +100,73 @@ func TestRestoredLeader_YieldsToTrimmedFollowers(t *testing.T) {
 	}
 }
 
+// The snapshot lacks no record, but a deletion.
+func TestRestoredLeader_ServesNoDeletedRecords(t *testing.T) {
+	t.Parallel()
+	brokers := start(t)
+	o := operator{t, brokers[0]}
+	o.run(0, "", "topic", "create", "orders")
+	o.awaitStatus()
+	o.writeParts("old")
+	victim := brokers[o.describe("orders").Leader-1]
+	copyFrozen(t, victim)
+	o.awaitStatus()
+	o.run(0, "", "topic", "delete-records", "orders", "--before", "75")
+
+	killTogether(t, brokers)
+	restoreCopy(t, victim, "")
+	startTogether(t, brokers)
+	if got := o.run(0, "", "consume", "orders"); got != strings.Repeat("old 3\n", 25) {
+		t.Errorf("consumed %d records, want the last 25", strings.Count(got, "\n"))
+	}
+}
+
+// The only replica with the last record returns late, and does not know that those which the leader has deleted were
+// committed. The topic requires three replicas at first, which holds the high watermark back.
+func TestNightly_RestoredLeaderYieldsDespiteAnOldHighWatermark(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "waits twice for the ISR to shrink")
+	brokers := start(t)
+	o := operator{t, brokers[0]}
+	o.run(0, "", "topic", "create", "orders", "--config", "min.insync.replicas=3")
+	o.awaitStatus()
+	o.writeParts("old")
+	first := int(o.describe("orders").Leader - 1)
+	leader, other, late := brokers[first], brokers[(first+1)%members], brokers[(first+2)%members]
+	o.at = leader
+	awaitISR := func(n int) {
+		target.Until(t, timeout, "the ISR", func() bool { return len(o.describe("orders").ISR) == n })
+	}
+	other.Kill(t)
+	awaitISR(2)
+	o.run(0, "the one before\n", "produce", "orders", "--acks", "1")
+	awaitRecord(t, leader, "the one before")
+	copyFrozen(t, leader)
+	o.run(0, "the last one\n", "produce", "orders", "--acks", "1")
+	awaitRecord(t, late, "the last one")
+
+	killTogether(t, []*process.Broker{leader, late})
+	restoreCopy(t, leader, "shard-*")
+	startTogether(t, []*process.Broker{leader, other})
+	o.run(0, "", "topic", "alter", "orders", "--config", "min.insync.replicas=2")
+	o.awaitOutput(t, "the one before", "consume", "orders")
+	o.run(0, "", "topic", "delete-records", "orders", "--before", "101")
+
+	late.Start(t)
+	awaitISR(members)
+	if got := o.run(0, "", "consume", "orders"); got != "the last one\n" {
+		t.Errorf("consumed %q, want only the last record", got)
+	}
+}
+
+// awaitRecord waits until a file of b has value.
+func awaitRecord(t *testing.T, b *process.Broker, value string) {
+	t.Helper()
+	target.Until(t, timeout, "the record on the disk", func() bool {
+		shards := target.Value(filepath.Glob(filepath.Join(b.Data, "shard-*")))
+		return exec.CommandContext(t.Context(), "grep", append([]string{"-rqF", value}, shards...)...).Run() == nil
+	})
+}
+
 // The leader has deleted records when the only replica with the last one returns.
 func TestNightly_RestoredLeaderYieldsToAnUntrimmedFollower(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "copies two data directories, and waits for the ISR to shrink")

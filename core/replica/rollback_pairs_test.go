@@ -1,0 +1,147 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// deletingLog is a flushed log that remembers its deleted records for the test. Like the store's log, it tells the
+// replica of no epoch that they had, except for the last one if it is empty.
+type deletingLog struct {
+	epochs    []int32 // of each record from offset 0 on
+	start, hw int64
+}
+
+func (l *deletingLog) Start() int64   { return l.start }
+func (l *deletingLog) End() int64     { return int64(len(l.epochs)) }
+func (l *deletingLog) Flushed() int64 { return l.End() }
+
+func (l *deletingLog) LastEpoch() int32 {
+	epoch, _ := l.EndOffsetFor(9)
+	return epoch
+}
+
+func (l *deletingLog) EndOffsetFor(epoch int32) (int32, int64) {
+	for end := l.End(); end > 0 && (end > l.start || end == l.End()); end-- {
+		if e := l.epochs[end-1]; e <= epoch {
+			return e, end
+		}
+	}
+	return -1, -1
+}
+
+// allLogs returns every log of up to four records and epochs, with every log start and high watermark.
+func allLogs() (logs []deletingLog) {
+	var extend func(epochs []int32, from int32)
+	extend = func(epochs []int32, from int32) {
+		for hw := range int64(len(epochs)) + 1 {
+			for start := range hw + 1 {
+				logs = append(logs, deletingLog{epochs: epochs, start: start, hw: hw})
+			}
+		}
+		for e := from; e <= 4 && len(epochs) < 4; e++ {
+			extend(append(slices.Clone(epochs), e), e)
+		}
+	}
+	extend(nil, 1)
+	return logs
+}
+
+// sharedRecords returns the length of the common prefix of a and b. ok is false if they cannot be replicas of one
+// partition: an epoch has one leader and thus one history, and committed records never differ.
+func sharedRecords(a, b *deletingLog) (n int64, ok bool) {
+	for n < min(a.End(), b.End()) && a.epochs[n] == b.epochs[n] {
+		n++
+	}
+	inRestOfB := func(e int32) bool { return slices.Contains(b.epochs[n:], e) }
+	return n, n >= min(a.hw, b.hw) && !slices.ContainsFunc(a.epochs[n:], inRestOfB)
+}
+
+func TestRollback_EveryLateFollower(t *testing.T) {
+	if err := checkEveryLateFollower(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRollback_EveryDeletion(t *testing.T) {
+	if err := checkEveryDeletion(); err != nil {
+		t.Error(err)
+	}
+}
+
+func checkEveryLateFollower() error { return checkAllPairs(checkLateFollower) }
+func checkEveryDeletion() error     { return checkAllPairs(checkDeletion) }
+
+// checkAllPairs calls check with every leader and follower, and the number of records that they share.
+func checkAllPairs(check func(leader, follower deletingLog, shared int64) error) error {
+	logs := allLogs()
+	for _, leader := range logs {
+		for _, follower := range logs {
+			shared, ok := sharedRecords(&leader, &follower)
+			if !ok {
+				continue
+			}
+			if err := check(leader, follower, shared); err != nil {
+				return fmt.Errorf("leader %+v, follower %+v: %w", leader, follower, err)
+			}
+		}
+	}
+	return nil
+}
+
+// checkDeletion restarts a leader with the other member of its ISR, which has no record that the leader lacks. The one
+// that serves clients afterwards must have all records of the leader, and none that either has deleted.
+func checkDeletion(l, f deletingLog, shared int64) error {
+	if shared < f.End() {
+		return nil
+	}
+	isr := []event.NodeID{1, 2}
+	leader := restarted(1, &l, l.hw, isr, nil)
+	fetchOnce(leader, restarted(2, &f, f.hw, isr, nil))
+	if leader.IsComparing() && leader.RollbackOf(2) != LeaderMayBeBehind {
+		f.epochs = l.epochs
+		fetchOnce(leader, restarted(2, &f, f.hw, isr, nil))
+	}
+	switch yields := leader.RollbackOf(2) == LeaderMayBeBehind; {
+	case yields && (f.End() < l.End() || f.start <= l.start):
+		return fmt.Errorf("the leader yields to the log [%d, %d)", f.start, f.End())
+	case !yields && (leader.IsComparing() || l.start < f.start):
+		return fmt.Errorf("the leader does not yield, and comparing is %t", leader.IsComparing())
+	}
+	return nil
+}
+
+// checkLateFollower lets a longer follower outside the ISR and the ELR return to a leader that has taken no write.
+func checkLateFollower(l, f deletingLog, shared int64) error {
+	if f.End() <= l.End() {
+		return nil
+	}
+	isr := []event.NodeID{1}
+	leader, follower := restarted(1, &l, l.hw, isr, []event.NodeID{3}), restarted(2, &f, f.hw, isr, []event.NodeID{3})
+	for fetches := 1; leader.RollbackOf(2) == NoRollback; fetches++ {
+		resp := fetchOnce(leader, follower)
+		if resp.Code != event.CodeOffsetNotAvailable {
+			break
+		}
+		if fetches > 3 {
+			return fmt.Errorf("the comparison has not ended after %d fetches", fetches)
+		}
+		follower.OnFetchResponse(0, resp, nil)
+		f.start = max(f.start, follower.DueLogStart())
+	}
+	yields, extends := leader.RollbackOf(2) != NoRollback, shared == l.End()
+	switch hw := follower.HighWatermark(); {
+	case hw > max(f.hw, min(shared, l.hw)):
+		return fmt.Errorf("the follower takes the records below %d as committed", hw)
+	case extends && !yields:
+		return fmt.Errorf("the leader does not yield to a follower that has all of its %d records, and more", shared)
+	case yields && !extends && f.hw <= shared:
+		return fmt.Errorf("the leader yields to a follower that lacks offset %d, which may be committed", shared)
+	case yields && f.start < l.start:
+		return fmt.Errorf("the leader yields to a follower whose log starts at %d", f.start)
+	}
+	return nil
+}
