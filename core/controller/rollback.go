@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// validateSuccessor checks the follower to which the leader of p yields because it has more records. The leader has
-// compared the logs, so the follower need not be electable, but it must be the process that the leader has seen.
+// validateSuccessor checks the follower to which the leader of p yields because it is ahead. The leader has compared
+// the logs, so the follower need not be electable, but it must be the process that the leader has seen.
 func validateSuccessor(im *metadata.Image, tp event.TP, p *metadata.Partition, m *event.ISRMember) event.Code {
 	switch {
 	case m.Node == p.Leader || !slices.Contains(p.Replicas, m.Node):

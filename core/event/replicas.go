@@ -96,8 +96,9 @@ type ReplicaFetched struct {
 	Waited      Time      // for how long the leader had the request, in whole microseconds
 }
 
-// ReplicaResponse is the leader's response for one partition. If Diverging is set, the follower must only truncate;
-// it must not use the other fields, above all HighWatermark.
+// ReplicaResponse is the leader's response for one partition. If Diverging is set and Code is CodeNone, the follower
+// must only truncate; it must not use the other fields, above all HighWatermark. With CodeOffsetNotAvailable, Diverging
+// is a question from a leader that may be behind, and the follower must keep its records.
 //
 // Stable API: only TP, Code, LeaderEpoch, Offset, LastEpoch, Diverging, DivergingEpoch, DivergingEnd, LogStart,
 // HighWatermark and Records. The rest may change in any release.
@@ -152,8 +153,8 @@ type ISRProposal struct {
 	Kind   ProposalKind `wire:"6"`
 	// Future is the broker whose future replica has caught up, for ProposeSwitch.
 	Future ISRMember `wire:"7"`
-	// Successor, unless it is nil, is a follower that has more records than the leader and must replace it. ISR is then
-	// the current one.
+	// Successor, unless it is nil, is a follower that has more records than the leader, or has deleted more, and must
+	// replace it. ISR is then the current one.
 	Successor *ISRMember `wire:"8"`
 	// Incomplete lists the followers that lack committed records, which must not be in the ELR either.
 	Incomplete []NodeID `wire:"9"`

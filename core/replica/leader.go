@@ -73,8 +73,8 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 		resp.Code = event.CodeOffsetNotAvailable
 		if !p.log.ahead || f.LogStart < r.log.Start() { // See prepareComparison.
 			resp.Diverging = true
-			resp.DivergingEpoch, resp.DivergingEnd = r.log.EndOffsetFor(f.LastEpoch)
-			resp.DivergingEnd = max(resp.DivergingEnd, r.log.Start())
+			named, _ := r.namedEpoch(&f)
+			resp.DivergingEpoch, resp.DivergingEnd = r.epochEnd(named)
 		}
 		return resp
 	}

@@ -36,7 +36,7 @@ var scriptedMutants = map[mutant.ID]string{
 // checkedMutants maps mutants that break no safety rule of a walk to the checks that kill them.
 var checkedMutants = map[mutant.ID]func() error{
 	mutant.TrimmedFollowerTruncated:   checkLeaderYieldsToATrimmedFollower,
-	mutant.UndecidedFollowerTruncated: checkEveryLateFollower,
+	mutant.UndecidedFollowerTruncated: checkEveryPairOfMembers,
 	mutant.LeaderKeepsDeletedRecords:  checkEveryDeletion,
 	mutant.DivergedFollowerTrims:      checkEveryLateFollower,
 	mutant.EmptyFollowerIgnored:       checkLeaderYieldsToAnEmptyFollower,

@@ -30,17 +30,6 @@ const maxYieldAttempts = 16
 // follower of an earlier release ignores that, and could then not rejoin the ISR of an idle partition.
 const maxUndecidedFetches = 500
 
-// standing is how the log of a follower compares with the leader's.
-type standing uint8
-
-const (
-	notAhead standing = iota
-	// undecided means that the follower must fetch again first, after the steps of prepareComparison.
-	undecided
-	ahead
-	provenAhead // The follower knows that records which the leader lacks are committed.
-)
-
 // comparison is what the leader has learned from comparing a follower's log with its own.
 type comparison struct {
 	done bool // The follower is not ahead.
@@ -177,7 +166,7 @@ func (r *Replica) compareLog(p *peer, f *FetchState) bool {
 	p.log.ahead = s >= ahead && (p.log.attempts < maxYieldAttempts || r.isYielding())
 	keeps = keeps || p.log.ahead
 	// A follower that has deleted more is ahead once it has copied the leader's last records.
-	catchesUp := r.hasDeletedMore(f) && f.Offset < r.log.End()
+	catchesUp := r.hasDeletedMore(f) && f.Flushed < r.log.End()
 	p.log.proven, p.log.brokerEpoch, p.log.done = s == provenAhead, f.BrokerEpoch, !keeps && !catchesUp
 	if r.unconfirmed {
 		r.confirmByFollowers()
@@ -185,99 +174,6 @@ func (r *Replica) compareLog(p *peer, f *FetchState) bool {
 	}
 	return keeps
 }
-
-// hasDeletedMore reports whether the leader has records that a follower has deleted. Followers delete only what an
-// earlier leader has, so this one would serve them again.
-func (r *Replica) hasDeletedMore(f *FetchState) bool {
-	if mutant.Enabled(mutant.LeaderKeepsDeletedRecords) {
-		return false
-	}
-	return f.LogStart > r.log.Start()
-}
-
-// standingOf compares the log of follower p with the leader's. The follower is ahead if the leader lacks records of it
-// that may be committed, or a deletion, and if it can lead without the loss of any committed record.
-//
-// A leader cannot tell whether its own disk was restored, so the follower must be a safe choice even if it was not.
-func (r *Replica) standingOf(p *peer, f *FetchState) standing {
-	a := &r.assignment
-	if f.LastEpoch == a.LeaderEpoch { // The follower has its last record from this leader.
-		return notAhead
-	}
-	electable := r.isElectable(p.node)
-	lastWritten := max(f.LastEpoch, f.PreviousEpoch) // An empty log reports the epoch of its last deleted record.
-	if mutant.Enabled(mutant.EmptyFollowerIgnored) {
-		lastWritten = f.LastEpoch
-	}
-	mayHaveDiscardedRecords := a.UncleanEpoch > 0 && lastWritten < a.UncleanEpoch ||
-		!electable && (a.Recovering || slices.Contains(a.Adding, p.node))
-	if mayHaveDiscardedRecords {
-		return notAhead
-	}
-
-	// The logs have nothing in common from offset end on.
-	epoch, end := r.log.EndOffsetFor(f.LastEpoch)
-	switch {
-	case f.LastEpoch < 0:
-		end = r.epochStart
-	case epoch < 0:
-		end = r.log.Start()
-	}
-	hasLaterEpoch := end < r.epochStart // The leader was elected with records from after the follower's last epoch.
-	// The other replicas may have confirmed each other's logs while the only complete one was down. That cannot be if
-	// this process was in sync when the follower got its last record, as after an ordinary crash of a leader.
-	isLate := f.Restarted && !electable && f.LastEpoch >= 0 && (!r.wasInSync || f.LastEpoch < r.inSyncSince)
-	switch {
-	case r.hw > end || !electable && (hasLaterEpoch || f.Flushed < end):
-		return notAhead // The follower may lack committed records.
-	case f.HighWatermark > end:
-		return provenAhead
-	case !r.unconfirmed && !isLate || hasLaterEpoch || r.log.End() > r.epochStart:
-		// Without a proof, the leader does not give up records that it may have acknowledged with acks=1.
-		return notAhead
-	}
-
-	isEmpty := r.log.Start() == r.log.End()
-	// A follower that has deleted the records of its earlier epochs cannot name them, and none of them needs to match.
-	deleted := f.LogStart
-	if mutant.Enabled(mutant.TrimmedFollowerTruncated) {
-		deleted = 0
-	}
-	hasWholeLog := end <= deleted || epoch == f.LastEpoch || epoch == f.PreviousEpoch && end <= f.PreviousEnd ||
-		isEmpty && (electable || end <= f.HighWatermark)
-	extends := hasWholeLog && (f.Offset > end || f.Offset == end && r.hasDeletedMore(f))
-	switch {
-	case extends && !electable && f.LogStart < r.log.Start():
-		return undecided // As the leader, it would serve deleted records.
-	case extends:
-		return ahead
-	case !electable && 0 <= epoch && epoch < f.PreviousEpoch && end <= f.PreviousEnd:
-		return undecided // It has named only epochs that follow the leader's last.
-	case electable && !isEmpty && epoch < f.LastEpoch && r.hw <= max(f.PreviousEnd, deleted):
-		return ahead // Each log has records that the other lacks. Those of the later epoch have replaced the others.
-	}
-	return notAhead
-}
-
-// prepareComparison handles the response of a leader that may be behind this follower, which names where its own log
-// ends. The next fetch says where that epoch ends here. If this log contains the leader's, the records that the leader
-// has deleted are committed, and this follower deletes them too.
-func (r *Replica) prepareComparison(resp *FetchResponse) {
-	epoch, end := r.log.EndOffsetFor(resp.DivergingEpoch)
-	contains := epoch >= 0 && epoch == resp.DivergingEpoch && end >= resp.DivergingEnd
-	if mutant.Enabled(mutant.DivergedFollowerTrims) {
-		contains = true
-	}
-	if contains {
-		r.setHW(max(r.hw, min(resp.LogStart, r.log.End())))
-	}
-	r.askedEpoch, r.dueLogStart = resp.DivergingEpoch, min(resp.LogStart, r.hw)
-	r.checkInvariants()
-}
-
-// DueLogStart returns the log start offset that this follower must adopt before its next fetch, or 0. It is at most the
-// high watermark.
-func (r *Replica) DueLogStart() int64 { return r.dueLogStart }
 
 // proposeYielding makes the pending proposal one to elect a follower that is ahead, and reports whether there is one.
 // A follower that is not electable comes last, because one that is may be ahead of it too.

@@ -72,8 +72,15 @@ func TestRollback_EveryDeletion(t *testing.T) {
 	}
 }
 
-func checkEveryLateFollower() error { return checkAllPairs(checkLateFollower) }
-func checkEveryDeletion() error     { return checkAllPairs(checkDeletion) }
+func TestRollback_EveryPairOfMembers(t *testing.T) {
+	if err := checkEveryPairOfMembers(); err != nil {
+		t.Error(err)
+	}
+}
+
+func checkEveryPairOfMembers() error { return checkAllPairs(checkMembers) }
+func checkEveryLateFollower() error  { return checkAllPairs(checkLateFollower) }
+func checkEveryDeletion() error      { return checkAllPairs(checkDeletion) }
 
 // checkAllPairs calls check with every leader and follower, and the number of records that they share.
 func checkAllPairs(check func(leader, follower deletingLog, shared int64) error) error {
@@ -119,23 +126,10 @@ func checkLateFollower(l, f deletingLog, shared int64) error {
 	if f.End() <= l.End() {
 		return nil
 	}
-	isr := []event.NodeID{1}
-	leader, follower := restarted(1, &l, l.hw, isr, []event.NodeID{3}), restarted(2, &f, f.hw, isr, []event.NodeID{3})
-	for fetches := 1; leader.RollbackOf(2) == NoRollback; fetches++ {
-		resp := fetchOnce(leader, follower)
-		if resp.Code != event.CodeOffsetNotAvailable {
-			break
-		}
-		if fetches > 3 {
-			return fmt.Errorf("the comparison has not ended after %d fetches", fetches)
-		}
-		follower.OnFetchResponse(0, resp, nil)
-		f.start = max(f.start, follower.DueLogStart())
-	}
-	yields, extends := leader.RollbackOf(2) != NoRollback, shared == l.End()
-	switch hw := follower.HighWatermark(); {
-	case hw > max(f.hw, min(shared, l.hw)):
-		return fmt.Errorf("the follower takes the records below %d as committed", hw)
+	yields, err := compare(l, &f, shared, 3)
+	switch extends := shared == l.End(); {
+	case err != nil:
+		return err
 	case extends && !yields:
 		return fmt.Errorf("the leader does not yield to a follower that has all of its %d records, and more", shared)
 	case yields && !extends && f.hw <= shared:
@@ -144,4 +138,52 @@ func checkLateFollower(l, f deletingLog, shared int64) error {
 		return fmt.Errorf("the leader yields to a follower whose log starts at %d", f.start)
 	}
 	return nil
+}
+
+// checkMembers lets each of two electable replicas lead the other. A difference among deleted records cannot be seen.
+func checkMembers(l, f deletingLog, shared int64) error {
+	trimmed := f
+	yields, err := compare(l, &trimmed, shared, 2)
+	if err != nil || shared < max(l.start, f.start) {
+		return err
+	}
+	isLater := shared < min(l.End(), f.End()) && f.LastEpoch() > l.LastEpoch()
+	switch {
+	case yields && shared < l.hw:
+		return fmt.Errorf("the leader yields to a follower that lacks the committed offset %d", shared)
+	case !yields && shared >= l.hw && (isLater || shared == l.End() && shared < f.End()):
+		return fmt.Errorf("the leader does not yield to a follower whose offset %d may be committed", shared)
+	case !yields:
+		return nil
+	}
+	if yields, err = compare(trimmed, &l, shared, 2); yields {
+		return fmt.Errorf("each yields to the other")
+	}
+	return err
+}
+
+// compare lets follower f, which is node 2, fetch until its leader has decided. Node elr is in the ELR.
+func compare(l deletingLog, f *deletingLog, shared int64, elr event.NodeID) (yields bool, err error) {
+	isr := []event.NodeID{1}
+	leader := restarted(1, &l, l.hw, isr, []event.NodeID{elr})
+	follower := restarted(2, f, f.hw, isr, []event.NodeID{elr})
+	committed := max(f.hw, min(shared, l.hw))
+	for range 5 {
+		resp := fetchOnce(leader, follower)
+		result := leader.RollbackOf(2)
+		ahead := result == LeaderMayBeBehind || result == LeaderRolledBack
+		switch {
+		case yields && !ahead:
+			return false, fmt.Errorf("the leader changes its decision")
+		case yields || resp.Code != event.CodeOffsetNotAvailable:
+			return yields, nil
+		}
+		yields = ahead
+		follower.OnFetchResponse(0, resp, nil)
+		f.start, f.hw = max(f.start, follower.DueLogStart()), follower.HighWatermark()
+		if f.hw > committed {
+			return false, fmt.Errorf("the follower takes the records below %d as committed", f.hw)
+		}
+	}
+	return false, fmt.Errorf("the comparison does not end")
 }

@@ -106,6 +106,25 @@ func TestRollback_DeletedRecordsHideNoFollower(t *testing.T) {
 	}
 }
 
+// A follower reports records before it has flushed them.
+func TestRollback_LeaderWaitsUntilAFollowerThatDeletedMoreHasFlushed(t *testing.T) {
+	l, isr := logOf(1), []event.NodeID{1}
+	l.start = 1
+	l.flush(1)
+	l.recs = append(l.recs, rec{epoch: 1})
+	leader, follower := restarted(1, logOf(1, 1, 1), 2, isr, nil), restarted(2, l, 2, isr, nil)
+	fetchOnce(leader, restarted(3, logOf(1, 1, 1), 2, isr, nil))
+	fetchOnce(leader, follower)
+	if !leader.IsComparing() {
+		t.Fatal("the leader serves a record that a follower has deleted")
+	}
+	l.flush(2)
+	fetchOnce(leader, follower)
+	if leader.RollbackOf(2) != LeaderMayBeBehind {
+		t.Error("the leader does not yield after the flush")
+	}
+}
+
 func TestRollback_LeaderStopsWaitingForATrim(t *testing.T) {
 	l, isr := logOf(1), []event.NodeID{1, 3}
 	l.start = 1

@@ -43,8 +43,12 @@ func (s *Set) trimToLead(p *Partition, out *event.Buf) (wait bool) {
 		return false
 	}
 	out.Hit("shard/follower-trims-to-lead")
+	result := s.advanceLogStart(p, start, out)
+	if result == TrimAwaitsRepair {
+		return false
+	}
 	p.retryAt = s.now + fetchBackoff
-	return s.advanceLogStart(p, start, out) != TrimAwaitsRepair
+	return true
 }
 
 // expireComparisons lets the leaders serve that have waited too long for another replica. Unlike the ISR check, it also

@@ -90,8 +90,8 @@ func (s *Server) checkSpaceForReshard(hard store.HardState, shards []store.Confi
 	}
 	from := recordedShards(hard)
 	if need := spaceForAddedShards(from, shards); free < need {
-		return dataDirError("cannot change the shard count from %d to %d: the added shards need %d bytes, and %s "+
-			"has %d free. Make room, or start with %s=%d",
+		return dataDirError("cannot change the shard count from %d to %d: the added shards and the reserves need %d "+
+			"bytes, and %s has %d free. Make room, or start with %s=%d",
 			from, len(shards), need, s.dirs.Home().Root(), free, config.Shards, from)
 	}
 	return nil
