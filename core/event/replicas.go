@@ -111,7 +111,7 @@ type ReplicaResponse struct {
 	Stream         int32 // from the request
 	Behind         bool  // the follower must get the next records on its catch-up session
 	Complete       bool  // a follower that has set Restarted has all committed records
-	Diverging      bool
+	Diverging      bool  // in a question, the next two may describe an earlier epoch
 	DivergingEpoch int32 // the largest epoch of the leader's log that is <= the follower's last epoch; -1 for none
 	DivergingEnd   int64 // end offset of that epoch; the leader's log start offset if it is -1
 	LogStart       int64

@@ -132,7 +132,7 @@ func (r *Replica) confirmByFollowers() {
 	hasElectable := slices.ContainsFunc(r.peers, func(p peer) bool { return r.isElectable(p.node) })
 	isAwaited := func(p peer) bool {
 		mayBeAhead := !hasElectable && !a.Recovering && !p.isFuture() && !slices.Contains(a.Adding, p.node)
-		return p.log.ahead || !p.log.done && (r.isElectable(p.node) || mayBeAhead)
+		return p.log.ahead || !p.log.done && (r.isElectable(p.node) || mayBeAhead || p.log.undecided > 0)
 	}
 	// Once the leader has committed records of its own, no other log can replace it.
 	if r.hw > r.epochStart || !slices.ContainsFunc(r.peers, isAwaited) {
@@ -165,7 +165,7 @@ func (r *Replica) compareLog(p *peer, f *FetchState) bool {
 	}
 	p.log.ahead = s >= ahead && (p.log.attempts < maxYieldAttempts || r.isYielding())
 	keeps = keeps || p.log.ahead
-	// A follower that has deleted more is ahead once it has copied the leader's last records.
+	// A follower that has deleted more may be ahead once it has copied the leader's last records.
 	catchesUp := r.hasDeletedMore(f) && f.Flushed < r.log.End()
 	p.log.proven, p.log.brokerEpoch, p.log.done = s == provenAhead, f.BrokerEpoch, !keeps && !catchesUp
 	if r.unconfirmed {

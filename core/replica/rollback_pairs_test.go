@@ -132,6 +132,8 @@ func checkLateFollower(l, f deletingLog, shared int64) error {
 		return err
 	case extends && !yields:
 		return fmt.Errorf("the leader does not yield to a follower that has all of its %d records, and more", shared)
+	case !yields && l.hw <= shared && l.End() <= f.hw && l.LastEpoch() < f.LastEpoch():
+		return fmt.Errorf("the leader does not yield to a follower that has committed offset %d", shared)
 	case yields && !extends && f.hw <= shared:
 		return fmt.Errorf("the leader yields to a follower that lacks offset %d, which may be committed", shared)
 	case yields && f.start < l.start:
@@ -140,10 +142,14 @@ func checkLateFollower(l, f deletingLog, shared int64) error {
 	return nil
 }
 
-// checkMembers lets each of two electable replicas lead the other. A difference among deleted records cannot be seen.
+// checkMembers lets each of two electable replicas lead the other. A difference among deleted records cannot be seen,
+// except in the last epoch.
 func checkMembers(l, f deletingLog, shared int64) error {
 	trimmed := f
 	yields, err := compare(l, &trimmed, shared, 2)
+	if yields && f.hw <= shared && f.LastEpoch() < l.LastEpoch() {
+		return fmt.Errorf("the leader yields to records of an earlier epoch that are not known to be committed")
+	}
 	if err != nil || shared < max(l.start, f.start) {
 		return err
 	}

@@ -55,6 +55,7 @@ func (r *Replica) standingOf(p *peer, f *FetchState) standing {
 	// The other replicas may have confirmed each other's logs while the only complete one was down. That cannot be if
 	// this process was in sync when the follower got its last record, as after an ordinary crash of a leader.
 	isLate := f.Restarted && !electable && f.LastEpoch >= 0 && (!r.wasInSync || f.LastEpoch < r.inSyncSince)
+	isEmpty := r.log.Start() == r.log.End()
 	switch {
 	case r.hw > end || !electable && (hasLaterEpoch || f.Flushed < end):
 		return notAhead // The follower may lack committed records.
@@ -63,22 +64,23 @@ func (r *Replica) standingOf(p *peer, f *FetchState) standing {
 	case !r.unconfirmed && !isLate || hasLaterEpoch || r.log.End() > r.epochStart:
 		// Without a proof, the leader does not give up records that it may have acknowledged with acks=1.
 		return notAhead
+	case isEmpty && 0 <= f.LastEpoch && f.LastEpoch < r.log.LastEpoch():
+		return notAhead // The leader has deleted the records of its later epoch.
 	}
 
-	// The follower needs the leader's whole log. If each has records that the other lacks, those of an electable
-	// follower's later epoch have replaced the others, unless those are committed.
-	isEmpty := r.log.Start() == r.log.End()
-	hasReplaced := electable && !isEmpty && epoch < f.LastEpoch
+	// The follower needs the leader's whole log. If each has records that the other lacks, those of the follower's
+	// later epoch have replaced the leader's uncommitted ones, provided that it is electable or has committed them.
+	hasReplaced := !isEmpty && epoch < f.LastEpoch && (electable || end <= f.HighWatermark)
 	needed := end
 	if hasReplaced {
 		needed = r.hw
 	}
-	// A follower that has deleted the records of its earlier epochs cannot name them, and none of them needs to match.
-	deleted := f.LogStart
+	// What the follower knows to be committed needs no match. It may have deleted those records, and their epochs.
+	committed := f.HighWatermark
 	if mutant.Enabled(mutant.TrimmedFollowerTruncated) {
-		deleted = 0
+		committed = 0
 	}
-	if deleted < needed && !(isEmpty && (electable || end <= f.HighWatermark)) {
+	if committed < needed && !(isEmpty && electable) {
 		named, namedEnd := r.namedEpoch(f)
 		own, ownEnd := r.epochEnd(named)
 		switch {
@@ -88,13 +90,13 @@ func (r *Replica) standingOf(p *peer, f *FetchState) standing {
 			return undecided // The logs may share epoch own.
 		}
 	}
-	switch extends := f.Offset > end || f.Offset == end && r.hasDeletedMore(f); {
-	case extends && !electable && f.LogStart < r.log.Start():
+	switch hasMore := hasReplaced || f.Offset > end || f.Offset == end && r.hasDeletedMore(f); {
+	case !hasMore:
+		return notAhead
+	case !electable && f.LogStart < r.log.Start():
 		return undecided // As the leader, it would serve deleted records.
-	case extends || hasReplaced:
-		return ahead
 	}
-	return notAhead
+	return ahead
 }
 
 // namedEpoch returns the latest epoch that the follower has named and that the leader may have, and its end in the

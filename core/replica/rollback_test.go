@@ -51,6 +51,8 @@ func TestRollback_LeaderYieldsOnlyToASafeFollower(t *testing.T) {
 		{name: "committed records", leader: epochs{1}, follower: epochs{1, 1}, followerHW: 2, want: LeaderRolledBack},
 		{name: "outsider with a later epoch", leader: epochs{1}, follower: epochs{1, 1, 3}, outside: true,
 			want: LeaderMayBeBehind},
+		{name: "outsider with two later epochs", leader: epochs{1}, follower: epochs{1, 2, 3}, followerHW: 1,
+			outside: true, want: LeaderMayBeBehind},
 		{name: "outsider that may have replaced the tail", leader: epochs{1}, follower: epochs{2, 3}, outside: true},
 		{name: "outsider that lacks the leader's tail", leader: epochs{1, 1}, follower: epochs{1, 3, 3}, outside: true},
 		{name: "member that has replaced that tail", leader: epochs{1, 1}, follower: epochs{1, 3},
@@ -103,6 +105,16 @@ func TestRollback_DeletedRecordsHideNoFollower(t *testing.T) {
 		if err := check(); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestRollback_LeaderWaitsForAnUndecidedFollower(t *testing.T) {
+	isr := []event.NodeID{1, 3}
+	leader := restarted(1, logOf(1), 0, isr, nil)
+	fetchOnce(leader, restarted(2, logOf(1, 2, 3), 0, isr, nil))
+	fetchOnce(leader, restarted(3, logOf(1), 0, isr, nil))
+	if !leader.IsComparing() {
+		t.Error("the leader serves before node 2 has said where epoch 1 ends")
 	}
 }
 

@@ -114,6 +114,7 @@ func (s *Set) applyFetchResponse(
 		if resp.Code == event.CodeOffsetNotAvailable && resp.Diverging {
 			out.Hit("shard/follower-prepares-comparison")
 			s.notifyProgress(p, out) // The high watermark may have advanced.
+			s.trimToLead(p, out)     // The election may precede the next fetch.
 		}
 		if resp.Code != event.CodeNone || resp.Offset == p.Log().End() {
 			out.Hit("shard/fetch-refused")
