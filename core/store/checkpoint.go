@@ -67,13 +67,7 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 	if !c.mayBegin() {
 		return
 	}
-	used, capacity := c.journal.Occupied()+c.direct.referenced, c.journal.Capacity()
-	covered := used
-	if c.retain.deferring { // count only full chunks, since the batches in the last one have to be copied
-		covered = int64(c.journal.Retainable(c.writer.lastSeq).Len())*c.cfg.ChunkSize + c.direct.referenced
-	}
-	full := covered*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
-	old := c.now >= c.dueAt()
+	full, old := c.isJournalFull(), c.now >= c.dueAt()
 	if mutant.Enabled(mutant.VariantCheckpointOften) {
 		old = old || c.state != Stopping
 	}
@@ -90,6 +84,16 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 	}
 	c.begin(out)
 	c.begun = c.phase != checkpointIdle
+}
+
+// isJournalFull reports whether the journal holds enough for a checkpoint.
+func (c *checkpointer) isJournalFull() bool {
+	used, capacity := c.journal.Occupied()+c.direct.referenced, c.journal.Capacity()
+	covered := used
+	if c.retain.deferring { // count only full chunks, since the batches in the last one have to be copied
+		covered = int64(c.journal.Retainable(c.writer.lastSeq).Len())*c.cfg.ChunkSize + c.direct.referenced
+	}
+	return covered*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
 }
 
 // TakeCheckpointBegun reports whether the store has begun a checkpoint on its own since the last call. A checkpoint
@@ -340,6 +344,9 @@ func (c *checkpointer) nextDeadline() event.Time {
 		return event.Never
 	}
 	due := c.dueAt()
+	if c.isJournalFull() { // It may have filled, or have been unblocked, after the last call in this turn.
+		due = min(due, c.now)
+	}
 	if due <= c.now && c.parts.blocksCheckpoint() {
 		return event.Never // an I/O completion will unblock it
 	}

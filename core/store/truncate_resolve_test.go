@@ -194,3 +194,26 @@ func TestTruncate_ScanFollowsAQueuedIndexLoad(t *testing.T) {
 		t.Error("the truncation is unresolved after the index load has ended")
 	}
 }
+
+// A truncation holds a checkpoint back until its position is known. In the last block, that takes no I/O, so no
+// completion follows that would begin the checkpoint.
+func TestTruncate_UnblockedCheckpointIsDue(t *testing.T) {
+	w := newFilledWorld(t, 6, 100)
+	w.stop()
+	w.reopen()
+	w.runFor(event.Second)
+	w.store.cfg.CheckpointAt = 0
+	tp := testTP(0)
+	w.do(op{kind: "truncate", tp: tp, to: w.model()[tp].batches[3].BaseOffset()})
+	p := w.store.Get(tp)
+	if !p.hasUnresolvedTruncation() {
+		t.Fatal("the position of the truncation is known without a scan")
+	}
+	w.turn()
+	if p.hasUnresolvedTruncation() {
+		t.Fatal("the scan needs I/O")
+	}
+	if due := w.store.NextDeadline(); w.store.ckpt.phase == checkpointIdle && due > w.now {
+		t.Errorf("the journal is full, but no checkpoint has begun, and the next tick is in %d ns", due-w.now)
+	}
+}
