@@ -162,7 +162,8 @@ func checkMembers(l, f deletingLog, shared int64) error {
 	case !yields:
 		return nil
 	}
-	if yields, err = compare(trimmed, &l, shared, 2); yields {
+	yields, err = compare(trimmed, &l, shared, 2)
+	if yields {
 		return fmt.Errorf("each yields to the other")
 	}
 	return err
