@@ -82,6 +82,7 @@ func (r *Replica) ExpireComparison(now event.Time) (expired bool) {
 		return false
 	}
 	r.awaitsFollowers = false
+	r.confirmByFollowers()
 	r.advanceHW()
 	return true
 }
@@ -132,7 +133,8 @@ func (r *Replica) confirmByFollowers() {
 	hasElectable := slices.ContainsFunc(r.peers, func(p peer) bool { return r.isElectable(p.node) })
 	isAwaited := func(p peer) bool {
 		mayBeAhead := !hasElectable && !a.Recovering && !p.isFuture() && !slices.Contains(a.Adding, p.node)
-		return p.log.ahead || !p.log.done && (r.isElectable(p.node) || mayBeAhead || p.log.undecided > 0)
+		mayBeAhead = mayBeAhead || p.log.undecided > 0 && r.awaitsFollowers
+		return p.log.ahead || !p.log.done && (r.isElectable(p.node) || mayBeAhead)
 	}
 	// Once the leader has committed records of its own, no other log can replace it.
 	if r.hw > r.epochStart || !slices.ContainsFunc(r.peers, isAwaited) {

@@ -80,7 +80,7 @@ func (r *Replica) standingOf(p *peer, f *FetchState) standing {
 	if mutant.Enabled(mutant.TrimmedFollowerTruncated) {
 		committed = 0
 	}
-	if committed < needed && !(isEmpty && electable) {
+	if committed < needed && (!isEmpty || !electable) {
 		named, namedEnd := r.namedEpoch(f)
 		own, ownEnd := r.epochEnd(named)
 		switch {

@@ -116,6 +116,10 @@ func TestRollback_LeaderWaitsForAnUndecidedFollower(t *testing.T) {
 	if !leader.IsComparing() {
 		t.Error("the leader serves before node 2 has said where epoch 1 ends")
 	}
+	leader.ExpireComparison(MaxComparisonTime)
+	if leader.IsComparing() || leader.IsUnconfirmed() {
+		t.Error("the leader waits for node 2 without a limit")
+	}
 }
 
 // A follower reports records before it has flushed them.

@@ -148,6 +148,7 @@ func (r *Raft) tallyVotes() {
 	if r.awaitsOtherVoters() {
 		return
 	}
+	r.voterWait = voterWait{} // If this election fails, the next hears the others again.
 	r.saveHardState(HardState{Epoch: r.hard.Epoch + 1, Vote: r.cfg.Self})
 	r.transitionTo(Candidate, event.NoNode)
 	r.requestVotes()

@@ -18,6 +18,7 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 			// Every other voter in the local log may have a new directory. The response to a fetch is accepted from any
 			// node, and names the leader.
 			r.sendFetch()
+			r.noteReplacedVoter(&p)
 		}
 		return r.finish()
 	}

@@ -14,10 +14,10 @@ import (
 // refuses has a longer log or a leader, and gets the time to prevail.
 
 // The longest waits for the remaining voters, in election timeouts. A voter that has refused starts its own pre-vote
-// within two.
+// within two. It may need two more if its epoch is behind, and then has its own wait for a silent voter.
 const (
 	silentVoterTimeouts   = 1
-	refusingVoterTimeouts = 4
+	refusingVoterTimeouts = 6
 )
 
 // voterWait is the wait of a Prospective for the voters outside its majority. It lasts over several pre-votes.
@@ -25,6 +25,10 @@ type voterWait struct {
 	active      bool
 	since, last event.Time // when the first and the latest pre-vote had a majority
 	refused     bool
+	// epochSince is when a pre-vote of epoch first had a majority. A response with a later epoch ends a pre-vote without
+	// counting as a refusal, so only the silence in one epoch shows that a voter is down.
+	epoch      int32
+	epochSince event.Time
 }
 
 // awaitsOtherVoters reports whether a Prospective that has a majority must not become a candidate yet.
@@ -50,14 +54,23 @@ func (r *Raft) awaitsOtherVoters() bool {
 
 	w := &r.voterWait
 	if !w.active || r.now > w.last+refusingVoterTimeouts*r.cfg.ElectionTimeout { // Other voters may be running by now.
-		*w = voterWait{active: true, since: r.now}
+		*w = voterWait{active: true, since: r.now, epoch: -1}
+	}
+	if w.epoch != r.hard.Epoch {
+		w.epoch, w.epochSince = r.hard.Epoch, r.now
 	}
 	w.last = r.now
 	w.refused = w.refused || refused
-	if w.refused {
-		return r.now < w.since+refusingVoterTimeouts*r.cfg.ElectionTimeout
+	return r.now < w.since+refusingVoterTimeouts*r.cfg.ElectionTimeout &&
+		(w.refused || r.now < w.epochSince+silentVoterTimeouts*r.cfg.ElectionTimeout)
+}
+
+// noteReplacedVoter counts the response of a voter with another directory as a refusal, unless its epoch is behind. It
+// may have rejoined the voters in records that this log lacks.
+func (r *Raft) noteReplacedVoter(p *event.Packet) {
+	if v := r.voterByNode(p.From.Node); v != nil && p.Message.(event.VoteReply).Epoch >= r.hard.Epoch {
+		v.responded = true
 	}
-	return r.now < w.since+silentVoterTimeouts*r.cfg.ElectionTimeout
 }
 
 // confirmLog confirms the log of a follower that has all committed records. A new leader's high watermark can be stale,

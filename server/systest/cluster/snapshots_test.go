@@ -130,7 +130,7 @@ func TestNightly_RestoredLeaderYieldsDespiteAnOldHighWatermark(t *testing.T) {
 	o.run(0, "", "topic", "create", "orders", "--config", "min.insync.replicas=3")
 	o.awaitStatus()
 	o.writeParts("old")
-	first := int(o.describe("orders").Leader - 1)
+	first := o.describe("orders").Leader - 1
 	leader, other, late := brokers[first], brokers[(first+1)%members], brokers[(first+2)%members]
 	o.at = leader
 	awaitISR := func(n int) {
