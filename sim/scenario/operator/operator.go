@@ -119,6 +119,7 @@ func (o *Operator) Step(r *scenario.Run) {
 		o.advance(c)
 	}
 	o.runTasks()
+	r.Approach("commands", -int64(len(o.Commands))) // The plan limits their number, like that of a client's operations.
 	next := o.nextTimer()
 	for _, c := range o.others {
 		next = min(next, c.nextStep(o.now))
