@@ -16,8 +16,7 @@ export TEST_BINARY ?= $(CURDIR)/$(BIN)
 
 is_short   = $(filter short,$(or $(TEST_SIZE),short))
 is_nightly = $(filter nightly,$(TEST_SIZE))
-# Packages share the cores, so on a slow machine one can take longer than Go's default of 10 minutes.
-GOTEST     = $(GO) test -vet=off $(if $(is_short),,-timeout $(if $(is_nightly),2h,30m))
+GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs docs-check dist package clean
