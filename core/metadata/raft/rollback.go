@@ -25,8 +25,8 @@ type voterWait struct {
 	active      bool
 	since, last event.Time // when the first and the latest pre-vote had a majority
 	refused     bool
-	// epochSince is when a pre-vote of epoch first had a majority. A response with a later epoch ends a pre-vote without
-	// counting as a refusal, so only the silence in one epoch shows that a voter is down.
+	// epochSince is when a pre-vote of epoch first had a majority. A response with a later epoch ends a pre-vote
+	// without counting as a refusal, so only the silence in one epoch shows that a voter is down.
 	epoch      int32
 	epochSince event.Time
 }
