@@ -249,12 +249,6 @@ func (n *node) hasRestored(p *ledger.Partition) bool {
 			return false
 		}
 	}
-	if meta.Leader != metadata.NoLeader {
-		// The leader may yet commit lost records, because of a report from before the loss.
-		if leader, ok := n.cl.Replica(meta.Leader, p.TP); ok && leader.Replica.FollowerFlushed(id) > own.Flushed {
-			return false
-		}
-	}
 	electable := slices.Contains(meta.ISR, id) || slices.Contains(meta.ELR, id)
 	complete := own.Path.Below(own.Flushed).HasPrefix(p.BranchAt(meta.LeaderEpoch).Committed)
 	return !slices.Contains(meta.Replicas, id) || own.Log != nil && !own.Damaged && (complete || !electable)
