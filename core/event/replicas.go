@@ -97,8 +97,8 @@ type ReplicaFetched struct {
 }
 
 // ReplicaResponse is the leader's response for one partition. If Diverging is set and Code is CodeNone, the follower
-// must only truncate; it must not use the other fields, above all HighWatermark. With CodeOffsetNotAvailable, Diverging
-// is a question from a leader that may be behind, and the follower must keep its records.
+// must only truncate; it must not use the other fields, above all HighWatermark. With CodeOffsetNotAvailable, the
+// leader may be behind: the follower must keep its records, and report where DivergingEpoch ends in its own log.
 //
 // Stable API: only TP, Code, LeaderEpoch, Offset, LastEpoch, Diverging, DivergingEpoch, DivergingEnd, LogStart,
 // HighWatermark and Records. The rest may change in any release.
@@ -111,7 +111,7 @@ type ReplicaResponse struct {
 	Stream         int32 // from the request
 	Behind         bool  // the follower must get the next records on its catch-up session
 	Complete       bool  // a follower that has set Restarted has all committed records
-	Diverging      bool  // in a question, the next two may describe an earlier epoch
+	Diverging      bool  // with CodeOffsetNotAvailable, the next two fields may describe an earlier epoch
 	DivergingEpoch int32 // the largest epoch of the leader's log that is <= the follower's last epoch; -1 for none
 	DivergingEnd   int64 // end offset of that epoch; the leader's log start offset if it is -1
 	LogStart       int64
